@@ -8,14 +8,14 @@
 #include <nlohmann/json.hpp>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "base/text/json_writer.h"
 #include "base/text/utc_time.h"
 #include "cli/command.h"
-#include "client/rpc/call.h"
-#include "client/rpc/status_reply.h"
-#include "net/local/local_client.h"
+#include "client/older_node.h"
+#include "client/rpc/queries.h"
 
 namespace cli {
 namespace {
@@ -45,20 +45,12 @@ rpc::AskNode asker(const node::Config& config, long timeout_ms) {
   return [&config, timeout_ms](const rpc::Call& call) { return ask(config, call, timeout_ms); };
 }
 
-bool is_gone(base::Code code) {
-  return code == base::Code::kNotStarted || code == base::Code::kStopped || code == base::Code::kUnknownOutcome;
-}
-
-// `serve` may have been started a moment ago, or take the place of another owner meanwhile. So this asks again while no node answers.
-// Only for calls that change nothing.
+// `serve` may have been started a moment ago, or take the place of another owner meanwhile. So this waits while no node answers.
 rpc::AskNode patient_asker(const node::Config& config, Deadline deadline) {
   return [&config, deadline](rpc::Call call) {
-    for (;; ::poll(nullptr, 0, kAskAgainMs)) {
-      const long left_ms = deadline.left_ms();
-      call.timeout_ms = static_cast<std::uint32_t>(left_ms);
-      Result<Bytes> reply = ask(config, call, left_ms);
-      if (reply || left_ms == 0 || !is_gone(reply.error().code)) return reply;
-    }
+    call.timeout_ms = static_cast<std::uint32_t>(deadline.left_ms());
+    return client::SocketClient({client::Transport::kSocket, config.data_dir, true, kGraceMs * base::kMillisecond})
+        .ask(call, call.timeout_ms);
   };
 }
 
@@ -288,7 +280,7 @@ void print_status(const Json& status) {
 void print_activity(const Result<Json>& all) {
   constexpr std::size_t kRowsMax = 20;
   constexpr std::size_t kSqlMax = 60;
-  if (!all && all.error().code != base::Code::kProtocol) std::printf("\nactivity: %s\n", all.error().message.c_str());
+  if (!all && !client::is_older_node(all.error())) std::printf("\nactivity: %s\n", all.error().message.c_str());
   if (!all) return;
   Json rows = all->value("activity", Json::array());
   const std::size_t count = rows.size();
@@ -316,7 +308,7 @@ Result<Json> activity_of(const rpc::AskNode& ask_node) {
 
 // The main loop serves the node's socket, so a stalled node cannot report its state there.
 base::Error with_stall_hint(base::Error error) {
-  if (error.message.ends_with("did not answer in time"))
+  if (facts_of(error).unanswered)
     error.message += "; the node's main loop is stalled, or its process is paused: see its log, or GET /health";
   return error;
 }
@@ -324,8 +316,8 @@ base::Error with_stall_hint(base::Error error) {
 }  // namespace
 
 Result<Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms) {
-  HQL_ASSIGN(client, net::LocalClient::connect(config.data_dir + "/sock", timeout_ms + kGraceMs));
-  return client->call(encode(call), timeout_ms + kGraceMs);
+  return client::SocketClient(config.data_dir, kGraceMs * base::kMillisecond)
+      .ask(call, static_cast<std::uint32_t>(timeout_ms));
 }
 
 int run_status(const Parsed& parsed) {

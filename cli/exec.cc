@@ -17,7 +17,7 @@
 #include "base/text/repeated_keys.h"
 #include "cli/command.h"
 #include "cli/host.h"
-#include "client/rpc/call.h"
+#include "client/client.h"
 #include "exec/connection.h"
 #include "exec/request.h"
 #include "exec/sandbox/script_line.h"
@@ -165,12 +165,10 @@ int print(const Parsed& parsed, std::string json, std::int64_t changed = 0) {
   return kOk;
 }
 
-base::Result<exec::Answer> forward(const node::Config& config, const std::string& database,
-                                   const exec::Request& request, long timeout_ms) {
-  const rpc::Call execute{.op = rpc::Op::kExecute,
-                          .text = database,
-                          .timeout_ms = static_cast<std::uint32_t>(timeout_ms),
-                          .request = exec::encode(request)};
+base::Result<exec::Answer> forward(const node::Config& config, const std::string& database, exec::Request request,
+                                   long timeout_ms) {
+  const rpc::Call execute =
+      client::SocketClient(config.data_dir).execute_call(database, request, static_cast<std::uint32_t>(timeout_ms));
   HQL_ASSIGN(reply, ask(config, execute, timeout_ms));
   return rpc::answer_in(reply, request);
 }

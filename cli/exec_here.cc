@@ -7,18 +7,19 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <nlohmann/json.hpp>
 #include <set>
 #include <string_view>
 
 #include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "client/rpc/queries.h"
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/sandbox/sandbox.h"
 #include "exec/sandbox/script_line.h"
 #include "exec/sandbox/sql_outline.h"
-#include "ext/functions/lock_wait.h"
 #include "pages/tx.h"
 
 namespace cli {
@@ -30,11 +31,14 @@ constexpr int kInstructionsPerLook = 10'000;
 // What a text uses.
 struct Uses {
   bool calls = false;            // a scalar hql_* function
+  bool calls_read = false;       // one that reads replicated state
   std::set<std::string> tables;  // also views, table-valued functions and the names of WITH
 
   void note(const exec::Sandbox::Action& action) {
     if (action.code == SQLITE_READ) tables.insert(action.one);
     if (action.code == SQLITE_PRAGMA) tables.insert("pragma_");
+    for (const char* const name : {"hql_cache_get", "hql_cache_ttl", "hql_counter_get", "hql_export"})
+      calls_read = calls_read || (action.code == SQLITE_FUNCTION && ::strcasecmp(action.two, name) == 0);
     // hql_start() would begin a second node, in this process.
     calls = calls || (action.code == SQLITE_FUNCTION && ::strncasecmp(action.two, "hql_", 4) == 0 &&
                       ::strcasecmp(action.two, "hql_start") != 0);
@@ -46,9 +50,14 @@ struct Uses {
         if (::strncasecmp(table.c_str(), each.data(), each.size()) == 0) return true;
     return false;
   }
-  [[nodiscard]] bool reads_only_the_node(sqlite3* db) const {
-    if (!reads({"hql_"}) || reads({"sqlite_", "pragma_", "dbstat", "hql_migrations", "hql_query"})) return false;
-    return std::all_of(tables.begin(), tables.end(), [db](const std::string& table) {
+  [[nodiscard]] bool reads_shared_state() const {
+    return calls_read ||
+           reads({"hql_members", "hql_databases", "hql_cache", "hql_counters", "hql_locks", "hql_topics"});
+  }
+
+  [[nodiscard]] bool reads_database(sqlite3* db) const {
+    if (reads({"sqlite_", "pragma_", "dbstat", "hql_migrations", "hql_query"})) return true;
+    return !std::all_of(tables.begin(), tables.end(), [db](const std::string& table) {
       const auto count = ask_sql(db, "SELECT count(*) FROM sqlite_master WHERE name = ?1 COLLATE NOCASE", table);
       return count && *count == "0";
     });
@@ -56,11 +65,13 @@ struct Uses {
 };
 
 // Also without the file, the functions mean that database and no other.
-base::Result<base::Connection> attach(const node::Config& config, const std::string& name) {
+base::Result<base::Connection> attach(const node::Config& config, const std::string& name,
+                                      std::optional<long> timeout_ms) {
   HQL_TRY(pages::valid_database_name(name));  // so it needs no quoting
   const std::string file = config.data_dir + "/db/" + name;
   HQL_ASSIGN(db, open_host(::access(file.c_str(), R_OK) == 0 ? read_only_uri(file) : ":memory:"));
-  const std::string remote = "SELECT hql_remote('unix:' || ?1, '{\"db\":\"" + name + "\"}')";
+  const std::string timeout = timeout_ms ? ",\"timeout_ms\":" + std::to_string(*timeout_ms) : "";
+  const std::string remote = "SELECT hql_remote('unix:' || ?1, '{\"db\":\"" + name + "\"" + timeout + "}')";
   HQL_TRY(ask_sql(db.get(), remote.c_str(), config.data_dir));
   return std::move(db);
 }
@@ -70,28 +81,30 @@ struct CompiledRead {
   std::string_view rest;  // of the script, from this statement on
 };
 
-// The statements with their values bound. None: one of them writes or is wrong; the node tells what is wrong.
-std::vector<CompiledRead> compile_reads(exec::Sandbox& sandbox, const exec::Statement& source) {
+// The statements with their values bound. None: one of them writes, or its values are wrong. An error: one does not compile.
+base::Result<std::vector<CompiledRead>> compile_reads(exec::Sandbox& sandbox, const exec::Statement& source) {
   std::vector<CompiledRead> statements;
   exec::TextValues values(source);
   const char* at = source.sql.c_str();
   for (const char* const end = at + source.sql.size(); !exec::is_blank({at, end});) {
     const std::string_view rest(at, end);
-    auto statement = sandbox.next(at);
-    if (!statement || !*statement || sqlite3_stmt_readonly(statement->get()) == 0 ||
-        !values.bind(statement->get(), {at, end}))
-      return {};
-    statements.push_back({std::move(*statement), rest});
+    HQL_ASSIGN(statement, sandbox.next(at));
+    if (!statement || sqlite3_stmt_readonly(statement.get()) == 0 || !values.bind(statement.get(), {at, end}))
+      return std::vector<CompiledRead>();
+    statements.push_back({std::move(statement), rest});
   }
   return statements;
 }
 
-// Tables of replicated state have every acknowledged change, if a quorum answers.
-void catch_up(const node::Config& config, const Uses& uses) {
-  if (!uses.reads({"hql_members", "hql_databases", "hql_cache", "hql_counters", "hql_locks", "hql_topics"})) return;
-  const auto index = ask(config, {.op = rpc::Op::kBarrier, .timeout_ms = kCatchUpMs}, kCatchUpMs);
-  if (!index && exit_code(index.error().code) == kNoQuorumExit)
-    std::fprintf(stderr, "warning: this node's view may be out of date: %s\n", index.error().message.c_str());
+// Waits for every acknowledged write. A node without a quorum gets little time: its operator wants to see what it has.
+base::Status catch_up(const node::Config& config, const std::string& database, long timeout_ms) {
+  const rpc::AskNode ask_node = [&config](const rpc::Call& call) { return ask(config, call, call.timeout_ms); };
+  HQL_ASSIGN(status, rpc::brief_status(ask_node));
+  const bool has_quorum = !status["leader_id"].is_null() && status["quorum"]["reachable"] >= status["quorum"]["needed"];
+  const auto time_ms = static_cast<std::uint32_t>(has_quorum ? timeout_ms : std::min<long>(timeout_ms, kCatchUpMs));
+  const rpc::Op wait = database.empty() ? rpc::Op::kBarrier : rpc::Op::kWaitReadable;
+  HQL_TRY(ask_node({wait, database, rpc::kAcknowledged.value, time_ms}));
+  return {};
 }
 
 // As the executor answers a request of that kind.
@@ -125,10 +138,8 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   const std::optional<std::string> not_here;
   const exec::Statement& source = request.statements.front();
   if (::strcasestr(source.sql.c_str(), "hql_") == nullptr || exec::has_transaction_control(source.sql)) return not_here;
-  if (timeout_ms) ::setenv(ext::kLockWaitVariable, std::to_string(*timeout_ms).c_str(), 1);
-  if (exec::may_read_schema(source.sql))
-    HQL_TRY(find_database(config, name, vfs::Purpose::kUse, timeout_ms.value_or(config.commit_timeout_ms)).exists());
-  HQL_ASSIGN(db, attach(config, name));
+  const long limit_ms = timeout_ms.value_or(config.commit_timeout_ms);
+  if (exec::may_read_schema(source.sql)) HQL_TRY(find_database(config, name, vfs::Purpose::kUse, limit_ms).exists());
   Uses uses;
   const auto note = [&uses](const exec::Sandbox::Action& action, const std::string&) {
     uses.note(action);
@@ -139,21 +150,37 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
     if (base::now() <= deadline) return {};
     return base::make_error(base::Code::kTimeout, "the statement ran longer than its limit (--timeout)");
   };
-  exec::Sandbox sandbox(std::move(db), {exec::Confined::kOperator, note, in_time});
-  // The first use of a table-valued function looks like a read of sqlite_master.
-  compile_reads(sandbox, source);
-  uses.tables.clear();
-  const std::vector<CompiledRead> statements = compile_reads(sandbox, source);
-  if (statements.empty() || !(uses.calls || uses.reads_only_the_node(sandbox.db()))) return not_here;
-  if (!uses.calls) catch_up(config, uses);
+  std::optional<exec::Sandbox> sandbox;
+  base::Result<std::vector<CompiledRead>> statements = std::vector<CompiledRead>();
+  const auto compile = [&]() -> base::Status {
+    statements = std::vector<CompiledRead>();
+    HQL_ASSIGN(db, attach(config, name, timeout_ms));
+    sandbox.emplace(std::move(db), exec::Sandbox::Policy{exec::Confined::kOperator, note, in_time});
+    // The first use of a table-valued function looks like a read of sqlite_master.
+    static_cast<void>(compile_reads(*sandbox, source));
+    uses.tables.clear();
+    statements = compile_reads(*sandbox, source);
+    return {};
+  };
+  const auto runs_here = [&] {
+    return !statements->empty() && (uses.calls || (uses.reads({"hql_"}) && !uses.reads_database(sandbox->db())));
+  };
+  HQL_TRY(compile());
+  if (statements && !runs_here()) return not_here;
+  // The node may still lack the table, or the whole file.
+  const bool reads_database = !statements || uses.reads_database(sandbox->db());
+  const auto fresh =
+      reads_database || uses.reads_shared_state() ? catch_up(config, reads_database ? name : "", limit_ms) : base::ok();
+  if (reads_database) HQL_TRY(compile());
+  if (!statements || !runs_here()) return not_here;  // the node tells what is wrong
+  if (!fresh) std::fprintf(stderr, "warning: this node's view may be out of date: %s\n", fresh.error().message.c_str());
   // A function such as hql_backup() takes the time that it needs.
-  if (timeout_ms || !uses.calls)
-    deadline = base::now() + timeout_ms.value_or(config.commit_timeout_ms) * base::kMillisecond;
+  if (timeout_ms || !uses.calls) deadline = base::now() + limit_ms * base::kMillisecond;
   const auto interrupter = exec::set_progress_handler(
-      sandbox.db(), kInstructionsPerLook,
+      sandbox->db(), kInstructionsPerLook,
       [](void* end) noexcept { return base::now() > *static_cast<base::Micros*>(end) ? 1 : 0; }, &deadline);
   const exec::Interrupter::Scope scope(interrupter.get());
-  HQL_ASSIGN(json, run_reads(sandbox, statements, request.kind));
+  HQL_ASSIGN(json, run_reads(*sandbox, *statements, request.kind));
   return std::optional(std::move(json));
 }
 

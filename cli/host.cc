@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "cli/command.h"
-#include "client/rpc/find_database.h"
+#include "client/rpc/queries.h"
 #include "exec/connection.h"
 
 // The library's own functions, not the entries of the table that is still empty.

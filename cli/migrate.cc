@@ -8,16 +8,18 @@
 #include "cli/command.h"
 #include "cli/host.h"
 #include "exec/connection.h"
-#include "ext/functions/lock_wait.h"
 #include "server/start/protection.h"
 
 namespace cli {
 namespace {
 
-base::Result<std::string> apply_folder(const std::string& database, const std::string& folder) {
-  HQL_ASSIGN(db, exec::open_connection(exec::uri_of(database, {}),
-                                       SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI));
-  return ask_sql(db.get(), "SELECT hql_migrate(?1)", folder);
+// `timeout_ms`: for the write lock; 0: the default. It does not limit the first open, which may wait for the node's start.
+base::Result<std::string> apply_folder(const std::string& database, const std::string& folder, long timeout_ms) {
+  constexpr int kFlags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI;
+  const std::string uri = exec::uri_of(database, {});
+  auto db = exec::open_connection(uri, kFlags);
+  if (db && timeout_ms != 0) db = exec::open_connection(uri + "&timeout_ms=" + std::to_string(timeout_ms), kFlags);
+  return db ? ask_sql(db->get(), "SELECT hql_migrate(?1)", folder) : db.error();
 }
 
 int failed(const base::Error& error) {
@@ -33,15 +35,14 @@ int run_migrate(const Parsed& parsed) {
   if (!config) return report(config.error());
   // hql_migrate() writes its warnings to the log.
   if (base::parse_level(config->log_level) > base::Level::kWarn) ::setenv("HQL_LOG_LEVEL", "warn", 1);
-  if (parsed.has("timeout"))
-    ::setenv(ext::kLockWaitVariable, std::to_string(parsed.number("timeout", 0, 1, kTimeoutMsMax)).c_str(), 1);
+  const long timeout_ms = parsed.has("timeout") ? parsed.number("timeout", 0, 1, kTimeoutMsMax) : 0;
   server::declare_starter(server::Starter::kAutomatic);
   const auto host = open_host();
   if (!host) return failed(host.error());
   const auto started =
       ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
   if (!started) return failed(started.error());
-  const auto applied = apply_folder(parsed.get("db", config->filename_db), parsed.words[0]);
+  const auto applied = apply_folder(parsed.get("db", config->filename_db), parsed.words[0], timeout_ms);
   const auto stopped = ask_sql(host->get(), "SELECT hql_stop()");
   if (!stopped) failed(stopped.error());
   if (!applied) return failed(applied.error());

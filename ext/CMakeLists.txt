@@ -3,7 +3,7 @@
 
 hql_library(ext
   SOURCES
-    attached_owner.cc home.cc lifecycle.cc node_table.cc old_owner.cc owner_line.cc owner_reads.cc owner_writes.cc remote.cc runtime.cc runtime_start.cc runtime_stop.cc
+    attached_owner.cc home.cc lifecycle.cc node_table.cc owner_line.cc remote_settings.cc runtime.cc runtime_start.cc runtime_stop.cc
     functions/backup_functions.cc functions/cache_functions.cc functions/caller.cc functions/explain_writes.cc functions/failed_commands.cc
     functions/clear_counters.cc functions/access.cc
     functions/file_functions.cc functions/functions.cc functions/kv_functions.cc functions/kv_set.cc functions/lock_functions.cc

@@ -4,12 +4,12 @@
 
 #include <memory>
 
-#include "server/new_owner.h"
+#include "ext/target.h"
 #include "vfs/process/attached.h"
 
 namespace ext {
 
-// `commit_timeout`: the owner's commit_timeout_ms.
-std::unique_ptr<vfs::Owner> make_owner(const server::NodePlace& place, base::Micros commit_timeout);
+// `owner` has a client.
+std::unique_ptr<vfs::Owner> make_owner(Target owner);
 
 }  // namespace ext

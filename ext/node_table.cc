@@ -28,7 +28,8 @@ bool after_fork_in_child() NO_THREAD_SAFETY_ANALYSIS {
   own->parents = parents.homes.empty() ? parents.parents : parents.homes;
   if (parents.started) own->parents.push_back(*parents.started);
   own->joins = !own->parents.empty();
-  if (parents.remote != nullptr) own->remote = std::make_shared<Remote>(parents.remote->settings());
+  if (parents.remote != nullptr)
+    own->remote = std::make_shared<client::Remote>(parents.remote->settings(), parents.remote.get());
   own->hooked = parents.hooked;
   own->watches_forks = true;
   own->inherited = &parents;

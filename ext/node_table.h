@@ -10,9 +10,10 @@
 
 #include "base/lane.h"
 #include "base/mutex.h"
+#include "client/remote.h"
 #include "ext/home.h"
-#include "ext/remote.h"
 #include "ext/runtime.h"
+#include "ext/target.h"
 #include "server/mark.h"
 #include "server/owned_node.h"
 #include "vfs/process/attached.h"
@@ -34,11 +35,10 @@ struct NodeTable {
   std::unique_ptr<vfs::AttachedNode> attached_node GUARDED_BY(mutex);
   vfs::Gate* attached_gate GUARDED_BY(mutex) = nullptr;
   std::unique_ptr<server::Mark> user_mark GUARDED_BY(mutex);
-  std::shared_ptr<const server::NodePlace> attached_place GUARDED_BY(mutex);  // shared with calls in progress
-  CallDefaults attached_defaults GUARDED_BY(mutex);
+  Target attached_target GUARDED_BY(mutex);  // with the defaults of the owner to which it attached
   std::unique_ptr<base::ThreadLane> owner_watch GUARDED_BY(mutex);
   // The nodes of other hosts that this process uses; null: none. Shared with calls in progress.
-  std::shared_ptr<Remote> remote GUARDED_BY(mutex);
+  std::shared_ptr<client::Remote> remote GUARDED_BY(mutex);
   bool starting GUARDED_BY(mutex) = false;        // only one node starts at a time
   std::optional<Home> started GUARDED_BY(mutex);  // that one
   // hql_stop() was called, and hql_start() not since then. An open starts no node then: it would be another one, with the default configuration.
@@ -71,7 +71,8 @@ bool same_directory(const std::string& a, const std::string& b);
 // Null: no node runs here. A connection to a replicated database means the
 // node on which it was opened, and no other. If that node is gone: kStopped.
 base::Result<Owned> owned_of(sqlite3* db);
-base::Error not_started();
+// kRefused: this process uses nodes of other hosts; the text says what to do instead.
+base::Status refuse_remote();
 // In a forked child that has not used its parent's node yet: attaches to it (ext/runtime_start.cc).
 base::Status join_parents_node();
 

@@ -4,10 +4,9 @@
 #include <optional>
 #include <utility>
 
+#include "client/older_node.h"
 #include "client/rpc/attached_call.h"
-#include "ext/old_owner.h"
 #include "server/mark.h"
-#include "server/service/ask.h"
 #include "vfs/activity/client.h"
 
 namespace ext {
@@ -17,10 +16,13 @@ using base::Bytes;
 using base::Code;
 using base::Micros;
 using base::Result;
+using client::ms_of;
+using client::ms_until;
 using vfs::OutcomeKind;
 using GiveUp = vfs::ShimDatabase::GiveUp;
 
 constexpr std::uint32_t kEndMs = 5000;
+constexpr std::int64_t kGraceMs = client::kGrace / base::kMillisecond;
 constexpr Micros kNewOwnerMax = 10 * base::kSecond;
 
 base::Error ended() {
@@ -39,8 +41,8 @@ std::optional<std::uint64_t> digest_after(const vfs::Change& change, pages::Page
 
 class Line final : public vfs::OwnerLine {
  public:
-  Line(server::NodePlace place, std::string database)
-      : place_(std::move(place)), database_(std::move(database)), mark_(place_.data_dir, server::kWriters) {}
+  Line(std::shared_ptr<client::Client> owner, std::string database)
+      : owner_(std::move(owner)), database_(std::move(database)), mark_(owner_->traits().name, server::kWriters) {}
 
   Result<vfs::Tip> lock(base::DatabaseId db, const vfs::LockRequest& request, const GiveUp& give_up) override {
     // After a refusal the deadline is near. That is no time to find a new owner.
@@ -49,10 +51,11 @@ class Line final : public vfs::OwnerLine {
     held_ = Held::kNothing;
     auto turn = ask_for_lock(db, request, time, give_up);
     while (!turn && is_gone(turn.error()) && !request.reserves && base::now() < owner_by) {
-      HQL_TRY(server::find_new_owner(place_, owner_by));
+      HQL_TRY(find_owner(owner_by));
       turn = ask_for_lock(db, request, time, give_up);
     }
     if (!turn) return turn.error();
+    CHECK(line_ != nullptr);
     held_ = request.reserves ? Held::kReservation : Held::kLock;
     if (!request.reserves) static_cast<void>(mark_.set_beside_owner());
     lost_ = {db, turn->ticket, turn->tip.published, {}};
@@ -85,8 +88,8 @@ class Line final : public vfs::OwnerLine {
   }
   vfs::Commit commit(const vfs::Change& change) override {
     if (old_owner_) {
-      vfs::Commit commit = commit_at_old_owner(
-          asker(), place_, change, [this] { unlock(); }, unanswered());
+      vfs::Commit commit = client::commit_at_old_owner(
+          asker(), *owner_, change, [this] { unlock(); }, unanswered());
       if (commit.outcome.kind == OutcomeKind::kCommitted) commit.digest = digest_after(change, size_);
       return commit;
     }
@@ -138,22 +141,23 @@ class Line final : public vfs::OwnerLine {
                                    timeout, ends);
       if (reply) return rpc::decode_turn(*reply);
       if (reply.error().code == Code::kInterrupted && base::now() >= silent_at)
-        return base::make_error(Code::kTimeout,
-                                "database " + database_ + ": the process that owns the node of " + place_.data_dir +
-                                    " does not answer; it may be stopped or overloaded. Nothing was written");
-      if (reply.error().code != Code::kProtocol) return gone_if_cut(reply.error());
+        return base::make_error(
+            Code::kTimeout, "database " + database_ + ": the process that owns the node of " + owner_->traits().name +
+                                " does not answer; it may be stopped or overloaded. Nothing was written");
+      if (!client::is_older_node(reply.error())) return gone_if_cut(reply.error());
       old_owner_ = true;
     }
-    auto turn = lock_at_old_owner(asker(), database_, db, request, time);
+    auto turn = client::lock_at_old_owner(asker(), database_, db, request, time);
     return turn ? std::move(turn) : gone_if_cut(turn.error());
   }
 
   // R16: the owner has ended with the commit. Once the next one has a lease and has published what came before it, the
   // transaction is in its log or never will be.
   vfs::Commit find_commit(const vfs::Change& change) {
+    CHECK(held_ == Held::kNothing);
     rpc::LostCommit lost = lost_;
     const pages::PageNo size_before = size_;
-    while (base::now() < change.deadline && server::find_new_owner(place_, change.deadline)) {
+    while (base::now() < change.deadline && find_owner(change.deadline)) {
       const auto tip =
           lock(lost.db, {vfs::PipelineMode::kOff, true, change.deadline, change.deadline - base::now()}, {});
       unlock();
@@ -175,13 +179,15 @@ class Line final : public vfs::OwnerLine {
                                                        "other one did in time; the transaction may still be committed");
   }
 
-  AskOnLine asker() {
+  Result<Bytes> find_owner(Micros deadline) { return owner_->ask({rpc::Op::kStatus}, ms_until(deadline)); }
+
+  client::AskOnLine asker() {
     return [this](const rpc::Call& call, std::uint32_t timeout_ms) { return ask_owner(call, timeout_ms); };
   }
 
   base::Status connect(std::uint32_t timeout_ms) {
     if (line_ != nullptr) return {};
-    HQL_ASSIGN(line, server::line_to(place_.data_dir, timeout_ms));
+    HQL_ASSIGN(line, net::LocalClient::connect(owner_->traits().name + "/sock", timeout_ms + kGraceMs));
     line_ = std::move(line);
     old_owner_ = false;
     return {};
@@ -190,13 +196,13 @@ class Line final : public vfs::OwnerLine {
   // A line that was cut is not made again inside a transaction: the owner has ended that one.
   Result<Bytes> ask_owner(const rpc::Call& call, std::uint32_t timeout_ms, const GiveUp& give_up = {}) {
     if (line_ == nullptr) return ended();
-    auto reply = line_->call_unless(give_up, rpc::encode(call), server::answer_time(timeout_ms) / base::kMillisecond);
+    auto reply = line_->call(rpc::encode(call), timeout_ms + kGraceMs, give_up);
     if (reply || line_->connected()) return reply;
     line_.reset();
     return reply.error().code == Code::kNotStarted ? ended() : reply;
   }
 
-  const server::NodePlace place_;
+  const std::shared_ptr<client::Client> owner_;  // shared by the process
   const std::string database_;
   server::Mark mark_;
   std::unique_ptr<net::LocalClient> line_;
@@ -209,8 +215,8 @@ class Line final : public vfs::OwnerLine {
 
 }  // namespace
 
-std::unique_ptr<vfs::OwnerLine> make_owner_line(server::NodePlace place, std::string database) {
-  return std::make_unique<Line>(std::move(place), std::move(database));
+std::unique_ptr<vfs::OwnerLine> make_owner_line(std::shared_ptr<client::Client> owner, std::string database) {
+  return std::make_unique<Line>(std::move(owner), std::move(database));
 }
 
 }  // namespace ext

@@ -1,18 +1,16 @@
-// Which node the calls of a connection mean (ext/runtime.h).
+// Which node the calls of a connection mean (ext/target.h).
 #include "ext/runtime.h"
 
 #include <filesystem>
 
 #include "base/log.h"
+#include "client/in_process.h"
 #include "ext/node_table.h"
-#include "ext/owner_writes.h"
-#include "server/service/ask.h"
 #include "vfs/process/launcher_fence.h"
 #include "vfs/shim.h"
 
 namespace ext {
 
-using base::Bytes;
 using base::Code;
 using base::Result;
 using base::Status;
@@ -41,7 +39,7 @@ Status refuse_remote() {
   {
     const base::MutexLock lock(all.mutex);
     if (all.remote != nullptr && all.nodes.empty())
-      return base::make_error(Code::kRefused, "this process uses " + all.remote->settings()->text +
+      return base::make_error(Code::kRefused, "this process uses " + all.remote->settings().text +
                                                   ", and plain SQL needs the files of a node on this host: write with "
                                                   "hql_execute() and read with hql_query(), or call hql_start()");
   }
@@ -72,105 +70,80 @@ void tell(const std::string& kind, const std::string& text) {
   for (const Owned& owned : nodes) owned->use([&](node::Node& node) { node.note(kind, text); });
 }
 
-Result<Target> target_of(sqlite3* db) {
-  HQL_ASSIGN(owned, owned_of(db));
-  if (owned != nullptr) return Target{std::move(owned), {}, {}};
+void set_attached_options(const std::optional<std::string>& database, std::optional<std::uint32_t> timeout_ms) {
   NodeTable& all = node_table();
   const base::MutexLock lock(all.mutex);
-  if (all.remote != nullptr) return Target{nullptr, all.remote->settings()->text, all.remote};
-  if (all.attached.empty()) return not_started();
-  return Target{nullptr, all.attached, {}, all.attached_place};
+  Target& target = all.attached_target;
+  if (database) target.database = *database;
+  if (timeout_ms) target.lock_wait_ms = target.admin_ms = target.quick_ms = target.timeout_ms = *timeout_ms;
+  targets_changed();
 }
 
-Result<std::unique_ptr<net::LocalClient>> line_to(const Target& target, std::uint32_t timeout_ms) {
-  return target.remote != nullptr ? target.remote->line(timeout_ms) : server::line_to_owner(*target.place, timeout_ms);
+namespace {
+
+Target target_here(const Owned& owned) {
+  Target target{client::in_process_client(owned, owned->data_dir()), owned, owned->id()};
+  owned->use([&target](node::Node& node) {
+    target.database = node.config().filename_db;
+    target.timeout_ms = static_cast<std::uint32_t>(node.config().commit_timeout_ms);
+    target.foreign_keys = node.config().foreign_keys;
+    target.statement_timeout_ms = node.config().statement_timeout_ms;
+  });
+  target.launcher_fence = vfs::launcher_fence(owned->data_dir());
+  return target;
 }
 
-std::optional<vfs::Fence> launcher_fence_of(const Target& target) {
-  return vfs::launcher_fence(target.owned != nullptr ? target.owned->data_dir() : target.attached);
+Target target_elsewhere() {
+  NodeTable& all = node_table();
+  const base::MutexLock lock(all.mutex);
+  if (all.remote == nullptr) return all.attached_target;
+  const client::RemoteSettings& settings = all.remote->settings();
+  return {.client = std::shared_ptr<client::Client>(all.remote),
+          .database = settings.database,
+          .timeout_ms = settings.timeout_ms,
+          .quick_ms = settings.timeout_ms};
 }
 
-Status check_lock(const vfs::Fence& fence, std::uint32_t timeout_ms,
-                  const std::function<Result<Bytes>(const rpc::Call&)>& ask) {
-  HQL_ASSIGN(reply,
-             ask({.op = rpc::Op::kLockCheck, .text = fence.lock, .number = fence.token, .timeout_ms = timeout_ms}));
+}  // namespace
+
+Target target_of(sqlite3* db) {
+  const auto owned = owned_of(db);
+  if (!owned) return {owned.error()};
+  Target target = *owned != nullptr ? target_here(*owned) : target_elsewhere();
+  const char* const file = sqlite3_db_filename(db, "main");
+  if (const auto info = vfs::connection_info(db); info.managed) {
+    target.database = info.name;
+    target.fence = info.fence;
+    if (const char* const chosen = sqlite3_uri_parameter(file, "timeout_ms"))
+      target.lock_wait_ms = std::strtoll(chosen, nullptr, 10);
+  } else if (file != nullptr && *file != '\0' && target.client && !target.is_remote()) {
+    const std::filesystem::path path(file);
+    target.is_plain_file = same_directory(path.parent_path(), (*target.client)->traits().name + "/db");
+    if (target.is_plain_file) target.database = path.filename();
+  }
+  return target;
+}
+
+client::Reply Target::ask(rpc::Call call) const {
+  if (!client) return client.error();
+  const std::uint32_t time_ms =
+      call.timeout_ms != 0 || (rpc::operation(call.op).arguments & rpc::kTimeout) != 0 ? call.timeout_ms : quick_ms;
+  return (*client)->ask(std::move(call), time_ms);
+}
+
+Result<std::optional<base::NodeId>> Target::node_with_files() const {
+  if (is_remote()) HQL_TRY(refuse_remote());
+  if (!client && client.error().code != Code::kNotStarted) return client.error();  // else the first open starts a node
+  return owned_id;
+}
+
+Status Target::check_launcher_lock(std::uint32_t time_ms) const {
+  if (!launcher_fence) return {};
+  HQL_ASSIGN(reply, ask({rpc::Op::kLockCheck, launcher_fence->lock, launcher_fence->token, time_ms}));
   HQL_ASSIGN(held, rpc::decode_number(reply));
   if (held != 0) return {};
-  return base::make_error(Code::kFenced,
-                          "the launcher of this program has lost the lock \"" + fence.lock + "\"; nothing was changed");
-}
-
-Status check_launcher_lock(sqlite3* db) {
-  HQL_ASSIGN(target, target_of(db));
-  const std::optional<vfs::Fence> fence = launcher_fence_of(target);
-  if (!fence) return {};
-  return check_lock(*fence, defaults_of(db).timeout_ms,
-                    [db](const rpc::Call& check) { return call(db, check, check.timeout_ms); });
-}
-
-Result<Bytes> call(sqlite3* db, const rpc::Call& request, std::uint32_t timeout_ms) {
-  HQL_ASSIGN(target, target_of(db));
-  if (target.remote != nullptr) return target.remote->ask(request, timeout_ms);
-  return target.owned != nullptr ? server::ask(*target.owned, 0, request, timeout_ms)
-                                 : call_owner(*target.place, request, timeout_ms);
-}
-
-Result<std::optional<base::NodeId>> node_of(sqlite3* db) {
-  HQL_ASSIGN(owned, owned_of(db));
-  return owned == nullptr ? std::nullopt : std::optional(owned->id());
-}
-
-bool uses_remote(sqlite3* db) {
-  const auto target = target_of(db);
-  return target && target->remote != nullptr;
-}
-
-CallDefaults defaults_of(sqlite3* db) {
-  const auto owned = owned_of(db);
-  if (!owned) return {};
-  if (*owned == nullptr) {
-    NodeTable& all = node_table();
-    const base::MutexLock lock(all.mutex);
-    if (all.remote != nullptr) return {all.remote->settings()->database, all.remote->settings()->timeout_ms};
-    return all.attached.empty() ? CallDefaults() : all.attached_defaults;
-  }
-  CallDefaults defaults{{}, 0};
-  const bool running = (*owned)->use([&defaults](node::Node& node) {
-    const node::Config& config = node.config();
-    defaults = {config.filename_db, static_cast<std::uint32_t>(config.commit_timeout_ms), config.foreign_keys,
-                config.statement_timeout_ms};
-  });
-  return running ? defaults : CallDefaults();
-}
-
-std::string database_of(sqlite3* db) {
-  const auto info = vfs::connection_info(db);
-  const std::string own = info.managed ? info.name : opened_plainly(db);
-  return own.empty() ? defaults_of(db).database : own;
-}
-
-void set_attached_database(const std::string& name) {
-  NodeTable& all = node_table();
-  const base::MutexLock lock(all.mutex);
-  all.attached_defaults.database = name;
-}
-
-std::string opened_plainly(sqlite3* db) {
-  const char* const file = sqlite3_db_filename(db, "main");
-  if (file == nullptr || *file == '\0') return {};
-  std::string data_dir;
-  const auto owned = owned_of(db);
-  if (!owned) return {};
-  if (*owned != nullptr) {
-    (*owned)->use([&data_dir](node::Node& node) { data_dir = node.config().data_dir; });
-  } else {
-    NodeTable& all = node_table();
-    const base::MutexLock lock(all.mutex);
-    data_dir = all.attached;
-  }
-  if (data_dir.empty()) return {};
-  const std::filesystem::path path(file);
-  return same_directory(path.parent_path(), data_dir + "/db") ? path.filename().string() : std::string();
+  return base::make_error(Code::kFenced, "the launcher of this program has lost the lock \"" + launcher_fence->lock +
+                                             "\"; nothing was changed");
 }
 
 }  // namespace ext

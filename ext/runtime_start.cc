@@ -18,11 +18,12 @@
 #include "ext/functions/access.h"
 #include "ext/lifecycle.h"
 #include "ext/node_table.h"
+#include "ext/remote_settings.h"
 #include "server/activity/attached_board.h"
-#include "server/service/ask.h"
 #include "server/start/find_config.h"
 #include "server/start/launcher_variables.h"
 #include "vfs/process/fork.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim.h"
 
 namespace ext {
@@ -86,7 +87,7 @@ Result<Owned> start_owned(node::Config config) {
 
 // The node that another process runs on a data directory, and the directory's real path. kNotStarted: there is none.
 Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data_dir) {
-  HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kStatus}, 0));
+  HQL_ASSIGN(reply, client::SocketClient(data_dir).ask({rpc::Op::kStatus}, 0));
   HQL_ASSIGN(status, base::read_json(base::text_of(reply), data_dir + "/sock"));
   if (!status.is_object()) return base::make_error(Code::kProtocol, data_dir + "/sock: the answer is no status");
   return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
@@ -103,12 +104,11 @@ std::vector<std::string> paths_in(std::string list) {
 }
 
 // Takes over what the owner's configuration says about the SQL of this process.
-Result<CallDefaults> follow_config_behind(const std::string& data_dir, base::NodeId id,
-                                          vfs::ActivitySettings& activity) {
-  HQL_ASSIGN(reply, server::ask(data_dir, {rpc::Op::kConfig}, 0));
+Result<Target> follow_config_behind(const std::string& data_dir, base::NodeId id, vfs::ActivitySettings& activity) {
+  HQL_ASSIGN(reply, client::SocketClient(data_dir).ask({rpc::Op::kConfig}, 0));
   // Root may attach too. It loads no code that the node's user names, only that of its own configuration.
   const bool same_user = base::is_own(data_dir);
-  CallDefaults defaults;
+  Target defaults;
   bool like_hiqlite = false;
   for (const auto& row : base::read_json_or_discard(base::text_of(reply))) {
     if (!row.is_object()) continue;
@@ -160,7 +160,7 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
     home = std::move(found);
   }
   const auto nobody = [](const base::Error& error) {
-    return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kUnknownOutcome;
+    return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kTimeout;
   };
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;
   auto used = attach_to_owner(home->place);
@@ -301,8 +301,9 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
   }
   auto watch = server::watch_owner(place, [board] { board->interrupt_cancelled(); });
   if (before) vfs::unbind_node(before);
-  auto node =
-      vfs::AttachedNode::make(make_owner(place, base::Micros{defaults.timeout_ms} * base::kMillisecond), data_dir);
+  defaults.client = server::owner_client(place);
+  defaults.launcher_fence = vfs::launcher_fence(data_dir);
+  auto node = vfs::AttachedNode::make(make_owner(defaults), data_dir);
   vfs::NodeBinding binding = node->binding(id);
   binding.activity = board;
   vfs::bind_node(binding);
@@ -315,8 +316,7 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
     forget(all.homes, before);
     all.homes.insert(all.homes.begin(), Home{id, place});  // after it come those that this process runs
     all.attached_node.swap(node);
-    all.attached_place = std::make_shared<const server::NodePlace>(place);
-    all.attached_defaults = defaults;
+    all.attached_target = defaults;
     all.owner_watch.swap(watch);
     all.attached_gate = binding.gate;
     all.user_mark = std::make_unique<server::Mark>(data_dir, server::kUsers);
@@ -324,27 +324,27 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
     targets_changed();
   }
   // An attached process reads the files itself. For a moment after the owner's start they may be behind the log.
-  const rpc::Call all_known{.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = CallDefaults().timeout_ms};
-  HQL_TRY(server::ask(data_dir, all_known, all_known.timeout_ms));
+  const rpc::Call all_known{.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = Target().timeout_ms};
+  HQL_TRY(client::SocketClient(data_dir).ask(all_known, all_known.timeout_ms));
   return id;
 }
 
 Status use_remote(const std::string& addresses, const std::string& options) {
   auto read = read_remote(addresses, options);
   if (!read) return base::make_error(read.error().code, "hql_remote(): " + read.error().message);
-  const std::shared_ptr<const RemoteSettings> settings = std::move(*read);
-  const auto remote = std::make_shared<Remote>(settings);
   NodeTable& all = node_table();
-  const auto in_use = [&all]() -> Status {
+  std::shared_ptr<client::Remote> remote;
+  {
     const base::MutexLock lock(all.mutex);
-    if (all.nodes.empty() && all.attached.empty() && !all.joins) return {};
-    return base::make_error(Code::kMisuse,
-                            "hql_remote(): this process uses a node of this host; call hql_stop() before");
-  };
-  HQL_TRY(in_use());
+    if (!all.nodes.empty() || !all.attached.empty() || all.joins)
+      return base::make_error(Code::kMisuse,
+                              "hql_remote(): this process uses a node of this host; call hql_stop() before");
+    remote = std::make_shared<client::Remote>(std::move(*read), all.remote.get());
+  }
   watch_forks();
   HQL_TRY(remote->reach());
   const base::MutexLock lock(all.mutex);
+  if (all.remote != nullptr) all.remote->close_idle();
   all.remote = remote;
   targets_changed();
   return {};

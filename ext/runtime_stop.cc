@@ -37,7 +37,8 @@ Status stop_node(sqlite3* db, std::uint32_t timeout_ms, base::Micros backup_grac
     std::unique_ptr<base::ThreadLane> watch;  // ends outside the mutex
     {
       const base::MutexLock lock(all.mutex);
-      if (std::exchange(all.remote, nullptr) != nullptr) {
+      if (const auto remote = std::exchange(all.remote, nullptr)) {
+        remote->close_idle();
         all.ended = true;
         targets_changed();
         return {};
@@ -45,6 +46,8 @@ Status stop_node(sqlite3* db, std::uint32_t timeout_ms, base::Micros backup_grac
       attached = std::exchange(all.attached_id, {});
       all.ended |= static_cast<bool>(attached);
       all.attached.clear();
+      if (all.attached_target.client) (*all.attached_target.client)->close_idle();
+      all.attached_target = {};
       forget(all.homes, attached);
       all.user_mark.reset();
       watch.swap(all.owner_watch);

@@ -1,10 +1,10 @@
 # A node with its real parts, and all that it offers. The layers inside this folder: ARCHITECTURE 3.
 hql_library(server
   SOURCES
-    api_server.cc idle_lines.cc mark.cc new_owner.cc owned_node.cc
+    api_server.cc mark.cc new_owner.cc owned_node.cc
     activity/activity_routes.cc activity/attached_board.cc activity/cluster_activity.cc activity/node_activity.cc activity/rows.cc
     activity/slow_log.cc
-    service/answers.cc service/ask.cc service/attached_wal_writers.cc service/attached_writers.cc service/find_commit.cc
+    service/answers.cc service/attached_wal_writers.cc service/attached_writers.cc service/find_commit.cc
     service/kv_put.cc service/remote_service.cc service/service.cc
     service/shared_service.cc service/status_json.cc
     service/backup/backup_restores.cc service/backup/backup_schedule.cc service/backup/backup_site.cc service/backup/backup_verify.cc

@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
@@ -18,15 +19,12 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
-#include "server/idle_lines.h"
 #include "server/mark.h"
-#include "server/service/ask.h"
 #include "server/start/protection.h"
 
 namespace server {
 namespace {
 
-constexpr long kLookAgainNs = 20'000'000;
 constexpr base::Micros kStartAgain =
     2 * base::kSecond;  // the first one may have lost the race for the directory, and its winner have died
 // The watch starts an owner at its second look without one. A supervisor that restarts its service at once is faster.
@@ -51,10 +49,6 @@ std::string absolute_program(const std::string& path) {
   std::error_code error;
   const std::string whole = std::filesystem::absolute(path, error).string();
   return error ? path : whole;
-}
-
-std::uint32_t ms_left(base::Micros deadline) {
-  return static_cast<std::uint32_t>(std::max<base::Micros>(1, (deadline - base::now()) / base::kMillisecond));
 }
 
 // A replacement server has no standard error, so this process finds out why it refuses. Empty: no reason is known.
@@ -87,18 +81,58 @@ void look_at_owner(OwnerWatch watch) {
                      (why.empty() ? "`hiqlite serve` does not stay up; run it by hand to see why" : why));
     }
   }
-  if (!missing && watch.starts > 0 && line_to(watch.place.data_dir, 0)) watch.starts = 0;
+  if (!missing && watch.starts > 0 && client::SocketClient(watch.place.data_dir).take_connection(0)) watch.starts = 0;
   watch.missed = missing;
   watch.each_time();
   watch.lane.post_at(base::now() + kWatchEvery, [watch] { look_at_owner(watch); });
 }
 
-}  // namespace
+class OwnerClient final : public client::SocketClient {
+ public:
+  explicit OwnerClient(const NodePlace& place)
+      : SocketClient(Traits{client::Transport::kSocket, place.data_dir, true}),
+        place_(place),
+        program_(place.config.empty() ? std::string() : find_program()) {}
 
-void wait_for_next_owner() {
-  const timespec pause{0, kLookAgainNs};
-  ::nanosleep(&pause, nullptr);  // tidy: allow(sleep) another process cannot tell this one
-}
+  [[nodiscard]] base::Error no_node(const base::Error& /*last*/) const override {
+    if (const std::string why = program_.empty() ? "" : why_no_replacement(place_); !why.empty())
+      return base::make_error(base::Code::kNotStarted, "the process that owned the node of " + place_.data_dir +
+                                                           " has gone, and nothing was written; " + why);
+    return base::make_error(base::Code::kNotStarted,
+                            "the process that owned the node of " + place_.data_dir +
+                                " has gone, and no other one answers; start `hiqlite serve" +
+                                (place_.config.empty() || place_.config[0] == '{' ? "" : " -c " + place_.config) +
+                                "`, then go on; nothing was written");
+  }
+
+ private:
+  base::Result<client::SharedConnection> connect(base::Micros deadline) override {
+    auto connection = SocketClient::connect(deadline);
+    if (connection && was_away_) {
+      // For a moment after its start the node is behind its own log. If that lasts, the call itself says why.
+      static_cast<void>((*connection)->ask({.op = rpc::Op::kWaitIndex, .timeout_ms = client::ms_until(deadline)}));
+      was_away_ = false;
+      start_at_ = 0;
+    }
+    // A long path is not found before the first owner has made the directory.
+    if (!client::failed_with(connection, base::Code::kNotStarted) &&
+        !client::failed_with(connection, base::Code::kNotFound))
+      return connection;
+    was_away_ = true;
+    if (!program_.empty() && base::now() >= start_at_ && is_vacant(place_.data_dir)) {
+      start_at_ = base::now() + kStartAgain;
+      HQL_TRY(start_server(program_, place_));
+    }
+    return base::make_error(base::Code::kNotStarted, connection.error().message);
+  }
+
+  const NodePlace place_;
+  const std::string program_;
+  std::atomic<bool> was_away_{false};
+  std::atomic<base::Micros> start_at_{0};  // not earlier
+};
+
+}  // namespace
 
 std::string find_program() {
   if (const char* const given = ::getenv("HQL_BIN")) return absolute_program(given);
@@ -112,71 +146,11 @@ std::string find_program() {
 }
 
 base::Status find_new_owner(const NodePlace& place, base::Micros deadline) {
-  const std::string program = place.config.empty() ? std::string() : find_program();
-  base::Micros start_at = base::now();
-  while (base::now() < deadline) {
-    if (ask(place.data_dir, {rpc::Op::kStatus}, 0)) return {};
-    if (!program.empty() && base::now() >= start_at && is_vacant(place.data_dir)) {
-      HQL_TRY(start_server(program, place));
-      start_at = base::now() + kStartAgain;
-    }
-    wait_for_next_owner();
-  }
-  if (const std::string why = program.empty() ? "" : why_no_replacement(place); !why.empty())
-    return base::make_error(base::Code::kNotStarted, "the process that owned the node of " + place.data_dir +
-                                                         " has gone, and nothing was written; " + why);
-  return base::make_error(base::Code::kNotStarted,
-                          "the process that owned the node of " + place.data_dir +
-                              " has gone, and no other one answers; start `hiqlite serve" +
-                              (place.config.empty() || place.config[0] == '{' ? "" : " -c " + place.config) +
-                              "`, then go on; nothing was written");
+  HQL_TRY(OwnerClient(place).ask({rpc::Op::kStatus}, client::ms_until(deadline)));
+  return {};
 }
 
-base::Result<std::unique_ptr<net::LocalClient>> line_to_owner(const NodePlace& place, std::uint32_t timeout_ms) {
-  const base::Micros deadline = base::now() + base::Micros{timeout_ms} * base::kMillisecond;
-  auto line = line_to(place.data_dir, timeout_ms);
-  while (!line && line.error().code == base::Code::kNotStarted) {
-    HQL_TRY(find_new_owner(place, deadline));
-    // For a moment after its start the node is behind its own log. If that lasts, the call itself says why.
-    const rpc::Call all_known{.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = ms_left(deadline)};
-    static_cast<void>(ask(place.data_dir, all_known, all_known.timeout_ms));
-    line = line_to(place.data_dir, ms_left(deadline));
-  }
-  return line;
-}
-
-base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& request, std::uint32_t timeout_ms) {
-  const base::Micros begin = base::now();
-  const base::Micros deadline = begin + base::Micros{timeout_ms} * base::kMillisecond;
-  std::optional<base::Error> lost;  // the answer to an attempt that may have been applied
-  const auto failed = [&](const base::Error& error) { return rpc::final_error(request, lost, error); };
-  std::optional<rpc::Call> later;  // with the time that is left
-  while (true) {
-    base::Result<std::unique_ptr<net::LocalClient>> line = take_idle_line(place.data_dir);
-    const bool was_idle = *line != nullptr;
-    if (!was_idle) line = line_to_owner(place, later ? ms_left(deadline) : timeout_ms);
-    if (!line) return failed(line.error());
-    if (!later && base::now() - begin >= kWatchEvery) later = request;
-    if (later) later->timeout_ms = std::min(later->timeout_ms, ms_left(deadline));
-    auto reply = later ? ask(**line, *later, ms_left(deadline)) : ask(**line, request, timeout_ms);
-    if (reply) {
-      // Locks and topics belong to the connection, and must end with it.
-      if (request.op != rpc::Op::kLock && request.op != rpc::Op::kListen)
-        keep_idle_line(place.data_dir, std::move(*line));
-      return reply;
-    }
-    const bool unknown = reply.error().code == base::Code::kUnknownOutcome;
-    // An owner that stops says that it does not know, and then that it has stopped. The next one knows.
-    const bool gone = (*line)->connected() ? (lost || was_idle) && reply.error().code == base::Code::kStopped
-                                           : reply.error().code == base::Code::kNotStarted;
-    const bool goes_on = unknown ? rpc::may_repeat(request) : gone;
-    if (!goes_on || base::now() >= deadline) return failed(reply.error());
-    close_idle_lines(place.data_dir);
-    if (unknown) lost = reply.error();
-    if (!later) later = request;
-    wait_for_next_owner();
-  }
-}
+std::shared_ptr<client::Client> owner_client(const NodePlace& place) { return std::make_shared<OwnerClient>(place); }
 
 std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place, base::Task each_time) {
   const std::string program = place.config.empty() ? std::string() : find_program();

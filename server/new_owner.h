@@ -6,12 +6,10 @@
 #include <memory>
 #include <string>
 
-#include "base/bytes.h"
 #include "base/ids.h"
 #include "base/lane.h"
 #include "base/result.h"
-#include "client/rpc/call.h"
-#include "net/local/local_client.h"
+#include "client/client.h"
 
 namespace server {
 
@@ -26,17 +24,12 @@ struct NodePlace {
 std::string find_program();
 // Returns when somebody answers at <data_dir>/sock. kNotStarted at the deadline; it names the command to start.
 base::Status find_new_owner(const NodePlace& place, base::Micros deadline);
-// As line_to() and ask() of server/service/ask.h, but both wait within `timeout_ms` while the node restarts. A request that the former owner did
-// not answer goes to the next one if may_repeat() allows it.
-base::Result<std::unique_ptr<net::LocalClient>> line_to_owner(const NodePlace& place, std::uint32_t timeout_ms);
-base::Result<base::Bytes> ask_owner(const NodePlace& place, const rpc::Call& request, std::uint32_t timeout_ms);
+// Its calls wait within their timeout while the node restarts.
+std::shared_ptr<client::Client> owner_client(const NodePlace& place);
 
 // A thread that starts the next owner when there is none, also while this process only reads or is idle. It ends with the object.
 // It also calls `each_time`, four times a second.
 // Null: this process cannot start an owner.
 std::unique_ptr<base::ThreadLane> watch_owner(const NodePlace& place, base::Task each_time);
-
-// The pause before the next question to an owner that is missing or stopping.
-void wait_for_next_owner();
 
 }  // namespace server

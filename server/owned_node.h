@@ -9,18 +9,18 @@
 #include <string>
 
 #include "base/result.h"
+#include "client/in_process.h"
 #include "node/config/config.h"
 #include "node/node.h"
 #include "server/service/service.h"
 
 namespace server {
 
-class OwnedNode {
+class OwnedNode : public client::LocalNode {
  public:
   // Takes the data directory, recovers, listens, and starts the node. Blocks meanwhile, but does not wait for a quorum.
   // kOwned (names pid and node), kAddress, kCorrupt, kConfig, kIo, kPermission, kFull.
   static base::Result<std::unique_ptr<OwnedNode>> start(node::Config config);
-  virtual ~OwnedNode() = default;
   // A clean stop: refuses new work, makes waiters fail, makes sync points and checkpoints until `deadline`
   // (Env::now()), joins the lanes, and releases the data directory. After the deadline it skips everything that the
   // next start can recover. It still waits for the task that a lane is running. Idempotent.
@@ -30,12 +30,6 @@ class OwnedNode {
   // take two thirds of the time, and may move the deadline by up to `backup_grace`.
   virtual base::Status stop(base::Micros deadline, base::Micros backup_grace) = 0;
   base::Status stop(base::Micros deadline) { return stop(deadline, 0); }
-  // Runs `work` with the node. `work` must not wait. stop() never takes the node
-  // away during such a call. False: the node was stopped, and `work` was not run.
-  // When the lanes stop first, a callback that was given to the node may be destroyed without a call.
-  virtual bool use(const std::function<void(node::Node&)>& work) = 0;
-  // Calls serve() of server/service/service.h on this node. The rules of use() apply.
-  virtual bool answer(std::uint64_t asker, base::ByteView request, Answered done) = 0;
   virtual base::NodeId id() const = 0;
   virtual const std::string& data_dir() const = 0;  // absolute
 };

@@ -18,7 +18,7 @@
 #include "base/version.h"
 #include "cli/command.h"
 #include "cli/proxy/proxy_client.h"
-#include "ext/remote.h"
+#include "ext/remote_settings.h"
 #include "net/listener.h"
 
 namespace cli {
@@ -30,7 +30,7 @@ constexpr std::size_t kClientsMax = 5000;
 
 class Proxy {
  public:
-  Proxy(net::LoopLane& lane, const ext::RemoteSettings& settings, std::shared_ptr<net::TlsContext> to_nodes,
+  Proxy(net::LoopLane& lane, const client::RemoteSettings& settings, std::shared_ptr<net::TlsContext> to_nodes,
         std::shared_ptr<net::TlsContext> to_clients, ProxyChoice choice, std::string address)
       : address_(std::move(address)),
         scheme_(settings.tls ? "https://" : "http://"),
@@ -123,8 +123,8 @@ base::Result<std::shared_ptr<net::TlsContext>> tls_for_clients(const Parsed& par
   return net::TlsContext::make({.certificate = certificate, .authorities = {}});
 }
 
-int run(const Parsed& parsed, const ext::RemoteSettings& settings) {
-  const auto to_nodes = ext::tls_of(settings);
+int run(const Parsed& parsed, const client::RemoteSettings& settings) {
+  const auto to_nodes = client::tls_of(settings);
   if (!to_nodes) return report(to_nodes.error());
   const auto to_clients = tls_for_clients(parsed);
   if (!to_clients) return report(to_clients.error());
@@ -184,7 +184,7 @@ int run_proxy(const Parsed& parsed) {
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   ::signal(SIGPIPE, SIG_IGN);
   ::signal(SIGHUP, SIG_IGN);
-  return run(parsed, **settings);
+  return run(parsed, *settings);
 }
 
 }  // namespace cli

@@ -22,8 +22,8 @@
 #include "cli/progress_line.h"
 #include "cli/run/child.h"
 #include "cli/run/file_users.h"
+#include "client/client.h"
 #include "exec/connection.h"
-#include "server/service/ask.h"
 #include "vfs/mapped/original.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
@@ -99,7 +99,7 @@ base::Result<bool> is_of_another_cluster(const std::string& other_dir, const std
   if (std::error_code missing; std::filesystem::equivalent(other_dir, data_dir, missing)) return false;
   const auto identity = read_identity(base::posix_env(), other_dir + "/id");
   if (!identity) return identity.error().code == base::Code::kPermission;
-  HQL_ASSIGN(answer, server::ask(data_dir, {rpc::Op::kStatus}, kAnswerMs));
+  HQL_ASSIGN(answer, client::SocketClient(data_dir).ask({rpc::Op::kStatus}, kAnswerMs));
   HQL_ASSIGN(status, base::read_json(base::text_of(answer), "the status"));
   for (const auto& member : status["members"])
     if (member.value("incarnation", "") == base::hex16(identity->incarnation.value)) return false;

@@ -12,14 +12,14 @@
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "cli/node_files.h"
-#include "server/service/ask.h"
+#include "client/exchange.h"
+#include "client/older_node.h"
 
 namespace cli {
 namespace {
 
 constexpr int kRenewalsInLease = 10;
 constexpr base::Micros kAskAgain = 50 * base::kMillisecond;
-constexpr std::uint32_t kAnswerMs = 1000;
 constexpr base::Micros kEndlessLease = base::Micros{100} * 365 * 86'400 * base::kSecond;
 constexpr char kNodeIsSilent[] = "its node did not answer; the node may be paused or overloaded";
 
@@ -59,12 +59,8 @@ ClusterLock::~ClusterLock() {
 }
 
 base::Result<base::Bytes> ClusterLock::ask(rpc::Call call) {
-  if (line_ == nullptr || !line_->connected()) {
-    HQL_ASSIGN(line, server::line_to(data_dir_, kAnswerMs));
-    line_ = std::move(line);
-  }
   if (call.timeout_ms == 0) call.timeout_ms = static_cast<std::uint32_t>(lease_ / 2 / base::kMillisecond);
-  return server::ask(*line_, call, call.timeout_ms);
+  return client::Exchange(node_, line_, call, call.timeout_ms).wait();
 }
 
 base::Result<base::Value> ClusterLock::apply(const cache::Command& command) {
@@ -81,7 +77,7 @@ base::Result<base::Value> ClusterLock::try_lock() {
   HQL_ASSIGN(identity, read_identity(base::posix_env(), data_dir_ + "/id"));
   session_ = {identity.incarnation, base::posix_env().random() | cache::Session::kOfProcess};
   auto token = apply(cache::Lock{.key = key_, .owner = {session_}, .session_timeout = lease_});
-  has_session_ = token || token.error().code != base::Code::kProtocol;
+  has_session_ = token || !client::is_older_node(token.error());
   if (has_session_) return token;
   HQL_ASSIGN(reply, ask({.op = rpc::Op::kLock, .text = key_}));
   return rpc::decode_value(reply);
@@ -96,7 +92,7 @@ base::Result<bool> ClusterLock::is_held_with(std::uint64_t token) {
 void ClusterLock::acquire() {
   if (ending_) return;
   const auto token = try_lock();
-  if (!token) line_.reset();  // frees a lock of the connection
+  if (!token) line_.disconnect();  // frees a lock of the connection
   if (!token || base::is_null(*token)) {
     const auto locks = token ? ask({.op = rpc::Op::kLocks}) : token.error();
     return await_release(locks ? token_in(*locks, key_) : 0);
@@ -180,7 +176,6 @@ void ClusterLock::confirm() {
 void ClusterLock::release() {
   if (token_ == 0) return;
   if (has_session_) {
-    line_.reset();  // the node may have restarted since the last renewal
     static_cast<void>(apply(cache::EndSession{session_}));
   } else if (!lost_ && time_left() > lease_ / 2) {
     static_cast<void>(apply(cache::CounterRemove{key_}));

@@ -20,8 +20,7 @@
 #include "base/result.h"
 #include "cache/command.h"
 #include "cli/run/watchdog.h"
-#include "client/rpc/call.h"
-#include "net/local/local_client.h"
+#include "client/client.h"
 #include "server/mark.h"
 #include "vfs/pipeline/fence.h"
 
@@ -66,7 +65,8 @@ class ClusterLock {
   const std::string key_;
   const base::Micros lease_;
   const LeaseTimer timer_;
-  std::unique_ptr<net::LocalClient> line_;
+  client::SocketClient node_{data_dir_};
+  client::Session line_;
   cache::Session session_;
   bool has_session_ = true;     // false: the node is of a release without sessions of processes
   base::Micros usable_at_ = 0;  // when the lease of a launcher of an earlier release ends; 0: there was none

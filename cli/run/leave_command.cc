@@ -11,7 +11,7 @@
 #include "cli/run/child.h"
 #include "cli/run/mapped_path.h"
 #include "cli/transfer/session.h"
-#include "client/rpc/wait_readable.h"
+#include "client/rpc/queries.h"
 #include "exec/copy.h"
 #include "server/mark.h"
 #include "vfs/mapped/path_record.h"

@@ -14,9 +14,9 @@
 #include "base/os/named_file.h"
 #include "base/text/json.h"
 #include "cli/run/child.h"
-#include "client/rpc/find_database.h"
+#include "client/older_node.h"
+#include "client/rpc/queries.h"
 #include "pages/tx.h"
-#include "server/service/ask.h"
 #include "vfs/mapped/pattern.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -81,10 +81,10 @@ bool is_database_file(const std::string& place, const std::string& database) {
   return std::string_view(start.data()) == "SQLite format 3";
 }
 
-base::Status add_listed(net::LocalClient& line, const std::vector<MappedPath>& paths, Names& existing) {
+base::Status add_listed(const rpc::AskNode& ask, const std::vector<MappedPath>& paths, Names& existing) {
   std::uint64_t next = 0;
   do {
-    HQL_ASSIGN(reply, server::ask(line, {.op = rpc::Op::kDatabases, .number = next}, kAnswerMs));
+    HQL_ASSIGN(reply, ask({.op = rpc::Op::kDatabases, .number = next}));
     HQL_ASSIGN(page, base::read_json(base::text_of(reply), "the list of databases"));
     for (const auto& row : page["rows"])
       for (const MappedPath& mapped : paths)
@@ -238,8 +238,9 @@ bool maps(const MappedPath& mapped, const std::string& database) {
 
 base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths,
                                 vfs::Purpose purpose) {
-  HQL_ASSIGN(line, server::line_to(data_dir, kAnswerMs));
-  const rpc::AskNode ask = [own = line.get()](const rpc::Call& call) { return server::ask(*own, call, kAnswerMs); };
+  // One connection: a node that restarts between the calls may not have the whole list yet.
+  HQL_ASSIGN(line, client::SocketClient(data_dir).take_connection(0));
+  const rpc::AskNode ask = client::adapting(*line);
   // The list of databases is complete only when absence can be known.
   if (paths.back().is_pattern())
     HQL_TRY(rpc::find_database(ask, paths.back().name + vfs::kPatternSeparator, purpose, kAnswerMs).exists());
@@ -250,7 +251,7 @@ base::Result<Names> existing_of(const std::string& data_dir, const std::vector<M
     HQL_ASSIGN(exists, rpc::find_database(ask, mapped.name, purpose, kAnswerMs).exists());
     if (exists) existing.insert(mapped.name);
   }
-  if (paths.back().is_pattern()) HQL_TRY(add_listed(*line, paths, existing));
+  if (paths.back().is_pattern()) HQL_TRY(add_listed(ask, paths, existing));
   return existing;
 }
 

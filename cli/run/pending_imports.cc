@@ -10,9 +10,9 @@
 #include "base/text/json.h"
 #include "cache/command.h"
 #include "cli/run/child.h"
-#include "client/rpc/find_database.h"
+#include "client/client.h"
+#include "client/rpc/queries.h"
 #include "node/apply/pending_counters.h"
-#include "server/service/ask.h"
 
 namespace cli {
 namespace {
@@ -23,18 +23,20 @@ constexpr std::uint32_t kCommandMs = 10'000;
 using Importers = std::map<std::string, std::int64_t>;  // the node, by database
 
 base::Result<base::Json> ask_for_json(const std::string& data_dir, const rpc::Call& call) {
-  HQL_ASSIGN(reply, server::ask(data_dir, call, kCommandMs));
+  HQL_ASSIGN(reply, client::SocketClient(data_dir).ask(call, kCommandMs));
   return base::read_json(base::text_of(reply), "the answer of the node");
 }
 
 base::Status apply_command(const std::string& data_dir, const cache::Command& command) {
-  HQL_TRY(server::ask(data_dir, {.op = rpc::Op::kApply, .timeout_ms = kCommandMs, .request = cache::encode(command)},
-                      kCommandMs));
+  HQL_TRY(client::SocketClient(data_dir).ask(
+      {.op = rpc::Op::kApply, .timeout_ms = kCommandMs, .request = cache::encode(command)}, kCommandMs));
   return {};
 }
 
 vfs::Presence presence_of(const std::string& data_dir, const std::string& database, vfs::Purpose purpose) {
-  const auto ask_node = [&data_dir](const rpc::Call& call) { return server::ask(data_dir, call, kLookupMs); };
+  const auto ask_node = [&data_dir](const rpc::Call& call) {
+    return client::SocketClient(data_dir).ask(call, kLookupMs);
+  };
   return rpc::find_database(ask_node, database, purpose, kLookupMs);
 }
 

@@ -8,7 +8,7 @@
 #include "base/os/posix_env.h"
 #include "cli/host.h"
 #include "cli/progress_line.h"
-#include "client/rpc/wait_readable.h"
+#include "client/rpc/queries.h"
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
 #include "server/start/protection.h"

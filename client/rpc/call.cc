@@ -18,35 +18,14 @@ Call freshen_call(const std::string& database, const vfs::ReadLevel& level, std:
   return {.op = Op::kFreshen, .text = database, .timeout_ms = timeout_ms, .key = vfs::to_string(level)};
 }
 
-bool reads_shared_state(Op op) {
-  return op == Op::kCacheGet || op == Op::kCacheTtl || op == Op::kCounterGet || op == Op::kEntries || op == Op::kCaches;
-}
-
-bool may_repeat(const Call& call) {
-  switch (call.op) {
-    case Op::kExecute:
-      return call.once;
-    case Op::kTransfer:
-    case Op::kDrop:
-    case Op::kBootstrap:
-    case Op::kMember:
-    case Op::kApply:
-    case Op::kApplyReserved:
-    case Op::kFindCommand:  // its caller tells its errors from those of the way there
-    case Op::kBackup:
-    case Op::kRestore:
-    case Op::kDeleteBackup:
-    case Op::kCancel:
-    case Op::kKvPut:  // it would win over what somebody else has put meanwhile
-      return false;
-    default:
-      return true;
-  }
+bool changes(const Call& call) {
+  const Effect effect = operation(call.op).effect;
+  return (effect == Effect::kWrites || effect == Effect::kActs) && call.once != Once::kOnlyReads;
 }
 
 base::Error final_error(const Call& call, const std::optional<base::Error>& lost, const base::Error& last) {
-  const bool reads = may_repeat(call) && call.op != Op::kExecute && call.op != Op::kCreateDatabase;
-  if (reads && last.code == base::Code::kUnknownOutcome) return base::make_error(base::Code::kTimeout, last.message);
+  const bool reads = !changes(call);
+  if (reads && last.code == base::Code::kUnknownOutcome) return {base::Code::kTimeout, last.message, 0, last.facts};
   // The executor looks for the first attempt's answer before it runs a statement.
   const bool decided = last.code == base::Code::kSql || last.code == base::Code::kCommitted;
   if (!lost || reads || decided || last.code == base::Code::kUnknownOutcome) return last;

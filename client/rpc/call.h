@@ -19,6 +19,11 @@ namespace rpc {
 // No database has this name, so a wait for it concerns only the log.
 inline constexpr char kNoDatabase[] = "/";
 
+// Why a kExecute takes effect once, however often it is sent.
+enum class Once : std::uint8_t { kNotKnown, kOnlyReads, kUsersKey, kClientsKey };
+// A key of Once::kClientsKey is this, the seconds for which its answer must be kept, a space, and random digits.
+inline constexpr std::string_view kClientsKey = "call ";
+
 // Only the arguments that the operation has are sent.
 struct Call {
   Op op = Op::kStatus;
@@ -28,14 +33,11 @@ struct Call {
   base::Bytes request;
   std::string key;
   std::uint32_t wait_ms = 0;
-  bool once =
-      false;  // not sent: the request has an idempotency key, so another node may get it when the answer is lost (ext/remote.h)
+  Once once = Once::kNotKnown;  // not sent
 };
 Call freshen_call(const std::string& database, const vfs::ReadLevel& level, std::uint32_t timeout_ms);
-// Whether the operation reads caches or counters, so that it may be the request of kFreshen.
-bool reads_shared_state(Op op);
-// Whether a call whose answer was lost may be sent again.
-bool may_repeat(const Call& call);
+// Whether the call may change something, so that its outcome is unknown without an answer.
+bool changes(const Call& call);
 // The error to report for a call whose last attempt failed with `last`. `lost`: an earlier attempt got no answer, and a write may still count.
 // A call that changes nothing has no unknown outcome: it ends with kTimeout.
 base::Error final_error(const Call& call, const std::optional<base::Error>& lost, const base::Error& last);

@@ -31,8 +31,8 @@
   X(19, kLock,           "lock",            kWrites,      kReconnected, kAnywhere,   kExecute,   kShared,   kText|kNumber|kTimeout|kWait) \
   X(20, kLockCheck,      "lock check",      kWaits,       kAlways,      kAnywhere,   kQuery,     kShared,   kText|kNumber|kTimeout) \
   X(21, kListen,         "listen",          kReads,       kReconnected, kAnywhere,   kQuery,     kShared,   kText) \
-  X(22, kUnlisten,       "unlisten",        kNone,        kAlways,      kAnywhere,   kQuery,     kShared,   kText) \
-  X(23, kPoll,           "poll",            kWaits,       kAlways,      kAnywhere,   kQuery,     kShared,   kWait) \
+  X(22, kUnlisten,       "unlisten",        kNone,        kReconnected, kAnywhere,   kQuery,     kShared,   kText) \
+  X(23, kPoll,           "poll",            kWaits,       kReconnected, kAnywhere,   kQuery,     kShared,   kWait) \
   X(24, kStopWaiting,    "stop waiting",    kNone,        kAlways,      kAnywhere,   kQuery,     kShared,   0) \
   X(25, kCaches,         "caches",          kReadsCaches, kAlways,      kAnywhere,   kQuery,     kShared,   0) \
   X(26, kEntries,        "entries",         kReadsCaches, kAlways,      kAnywhere,   kQuery,     kShared,   kText|kNumber) \
@@ -69,7 +69,7 @@
   X(57, kFindCommit,     "find commit",     kNone,        kNever,       kSameHost,   kAll,       kWriters,  kRequest) \
   X(58, kReserveCommand, "reserve command", kNone,        kAlways,      kAnywhere,   kExecute,   kShared,   kTimeout) \
   X(59, kApplyReserved,  "apply reserved",  kWrites,      kNever,       kAnywhere,   kExecute,   kShared,   kTimeout|kRequest|kKey) \
-  X(60, kFindCommand,    "find command",    kWrites,      kAlways,      kAnywhere,   kExecute,   kShared,   kTimeout|kRequest|kKey) \
+  X(60, kFindCommand,    "find command",    kWrites,      kReconnected, kAnywhere,   kExecute,   kShared,   kTimeout|kRequest|kKey) \
   X(61, kWaitReadable,   "wait readable",   kWaits,       kAlways,      kAnywhere,   kQuery,     kNode,     kText|kNumber|kTimeout) \
   X(62, kTruncateWal,    "checkpoint",      kNone,        kAlways,      kSameHost,   kAll,       kWriters,  kText) \
   X(63, kFreshen,        "freshen",         kReads,       kAlways,      kAnywhere,   kQuery,     kNode,     kText|kTimeout|kRequest|kKey) \
@@ -78,7 +78,8 @@
   X(66, kCancel,         "cancel",          kActs,        kNever,       kAnywhere,   kAll,       kActivity, kText) \
   X(67, kShareActivity,  "share activity",  kNone,        kReconnected, kSameHost,   kAll,       kActivity, kText) \
   X(68, kNoteSlow,       "note slow",       kNone,        kNever,       kSameHost,   kAll,       kActivity, kText) \
-  X(69, kFindDatabase,   "find database",   kReads,       kAlways,      kAnywhere,   kQuery,     kNode,     kText|kNumber|kTimeout)
+  X(69, kFindDatabase,   "find database",   kReads,       kAlways,      kAnywhere,   kQuery,     kNode,     kText|kNumber|kTimeout) \
+  X(70, kReportIndex,    "report index",    kNone,        kAlways,      kOtherHosts, kStatus,    kNode,     0)
 // clang-format on
 
 namespace rpc {
@@ -100,7 +101,7 @@ enum class Effect : std::uint8_t {
 // Whether a call whose answer was lost may be sent again.
 enum class Repeat : std::uint8_t {
   kAlways,
-  kWithKey,      // if it has an idempotency key (Call::once)
+  kWithKey,      // if Call::once allows it
   kReconnected,  // if its connection has ended, and with it all that the call has taken
   kNever,
 };

@@ -5,27 +5,16 @@
 #include "base/os/posix_env.h"
 #include "cache/answers.h"
 #include "exec/joining.h"
-#include "ext/functions/caller.h"
 #include "ext/functions/clear_counters.h"
 #include "ext/functions/sql_function.h"
-#include "ext/runtime.h"
 
 namespace ext {
 namespace {
 
+using base::now;
 using base::Result;
 using base::Status;
 using base::Value;
-
-constexpr std::uint32_t kQuickMs = 5'000;
-
-using base::now;
-
-Status give(sqlite3_context* context, const Result<Value>& answer) {
-  if (!answer) return answer.error();
-  give_value(context, *answer);
-  return {};
-}
 
 // NULL when the command has joined the transaction: it has no answer before the commit.
 Result<Value> apply_or_join(Caller& caller, const cache::Command& command) {
@@ -40,21 +29,21 @@ struct Name {
   std::string key;
 };
 // The answers of others are no cache.
-Result<std::string> cache_of(const Arguments& arguments) {
-  HQL_ASSIGN(cache, arguments.text(0, "cache"));
+Result<std::string> cache_of(const Invocation& call) {
+  HQL_ASSIGN(cache, call.text(0, "cache"));
   if (cache::is_answers(cache)) return base::make_error(base::Code::kArgument, "this name of a cache is taken");
   return std::move(cache);
 }
-Result<Name> name_of(const Arguments& arguments) {
-  HQL_ASSIGN(cache, cache_of(arguments));
-  HQL_ASSIGN(key, arguments.text(1, "key"));
+Result<Name> name_of(const Invocation& call) {
+  HQL_ASSIGN(cache, cache_of(call));
+  HQL_ASSIGN(key, call.text(1, "key"));
   return Name{std::move(cache), std::move(key)};
 }
 
 // For what changes a key: what this connection puts there afterwards does not fill the miss from before.
-Result<Name> changed_name_of(Caller& caller, const Arguments& arguments) {
-  HQL_ASSIGN(name, name_of(arguments));
-  caller.misses().take(name.cache, name.key, now());
+Result<Name> changed_name_of(const Invocation& call) {
+  HQL_ASSIGN(name, name_of(call));
+  call.caller().misses().take(name.cache, name.key, now());
   return std::move(name);
 }
 
@@ -89,7 +78,7 @@ Result<Value> put(Caller& caller, cache::Put put) {
 // Each of the two commands either stores the value and tells what was there, or changes nothing. So the swap is atomic.
 // Both miss only when another caller creates the key between them.
 Result<Value> swap_entry(Caller& caller, const cache::Replace& entry) {
-  const base::Micros deadline = now() + base::Micros{defaults_of(caller.db()).timeout_ms} * base::kMillisecond;
+  const base::Micros deadline = now() + base::Micros{caller.target()->timeout_ms} * base::kMillisecond;
   do {
     HQL_ASSIGN(old, caller.apply(entry));
     if (!base::is_null(old)) return std::move(old);
@@ -110,218 +99,167 @@ std::optional<cache::SharedEntry> read_here(cache::State* state, const cache::Ta
 }
 
 // hql_cache_put(cache, key, value[, ttl_ms]) -> 1; 0: it fills a miss, and the key was changed in the meantime
-void fn_cache_put(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_put", count, values);
-    HQL_TRY(arguments.expect(3, 4, "hql_cache_put(cache, key, value[, ttl_ms])"));
-    HQL_ASSIGN(name, name_of(arguments));
-    HQL_ASSIGN(value, arguments.value(2));
-    HQL_ASSIGN(ttl, arguments.time_to_live(3));
-    return give(context, put(Caller::of(context), {name.cache, name.key, std::move(value), ttl, {}}));
-  });
+Status fn_cache_put(Invocation& call) {
+  HQL_ASSIGN(name, name_of(call));
+  HQL_ASSIGN(value, call.value(2));
+  HQL_ASSIGN(ttl, call.time_to_live(3));
+  return call.give_or_fail(put(call.caller(), {name.cache, name.key, std::move(value), ttl, {}}));
 }
 
 // hql_cache_get(cache, key) -> value; NULL: a miss
-void fn_cache_get(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_get", count, values);
-    HQL_ASSIGN(name, name_of(arguments));
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(state, caller.fresh_state());
-    const auto here = read_here(state, {name.cache, name.key});
-    if (!here) {
-      HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCacheGet, .text = name.cache, .key = name.key}, kQuickMs));
-      HQL_ASSIGN(found, rpc::decode_found(reply));
-      if (base::is_null(found.value)) {
-        caller.missed(name.cache, name.key, found.seen);
-      } else {
-        caller.misses().take(name.cache, name.key, 0);
-      }
-      give_value(context, found.value);
-      return {};
-    }
-    const cache::SharedEntry& entry = *here;
-    state->caches().count_read(name.cache, entry);
-    if (entry != nullptr) {
-      caller.misses().take(name.cache, name.key, 0);
-      give_value(context, entry->value);
+Status fn_cache_get(Invocation& call) {
+  HQL_ASSIGN(name, name_of(call));
+  Caller& caller = call.caller();
+  HQL_ASSIGN(state, caller.fresh_state());
+  const auto here = read_here(state, {name.cache, name.key});
+  if (!here) {
+    HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCacheGet, .text = name.cache, .key = name.key}));
+    HQL_ASSIGN(found, rpc::decode_found(reply));
+    if (base::is_null(found.value)) {
+      caller.missed(name.cache, name.key, found.seen);
     } else {
-      caller.missed(name.cache, name.key, {});
+      caller.misses().take(name.cache, name.key, 0);
     }
-    return {};
-  });
+    return call.give(found.value);
+  }
+  const cache::SharedEntry& entry = *here;
+  state->caches().count_read(name.cache, entry);
+  if (entry != nullptr) {
+    caller.misses().take(name.cache, name.key, 0);
+    return call.give(entry->value);
+  }
+  caller.missed(name.cache, name.key, {});
+  return {};
 }
 
 // hql_cache_take(cache, key) -> the value, which is removed; NULL: a miss
-void fn_cache_take(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(name, changed_name_of(caller, Arguments("hql_cache_take", count, values)));
-    return give(context, caller.apply(cache::Take{name.cache, name.key}));
-  });
+Status fn_cache_take(Invocation& call) {
+  HQL_ASSIGN(name, changed_name_of(call));
+  return call.give_or_fail(call.caller().apply(cache::Take{name.cache, name.key}));
 }
 
 // hql_cache_replace(cache, key, value[, ttl_ms]) -> the old value; NULL: a miss, nothing was stored
-void fn_cache_replace(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_replace", count, values);
-    HQL_TRY(arguments.expect(3, 4, "hql_cache_replace(cache, key, value[, ttl_ms])"));
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(name, changed_name_of(caller, arguments));
-    HQL_ASSIGN(value, arguments.value(2));
-    HQL_ASSIGN(ttl, arguments.time_to_live(3));
-    return give(context, caller.apply(cache::Replace{name.cache, name.key, std::move(value), ttl}));
-  });
+Status fn_cache_replace(Invocation& call) {
+  HQL_ASSIGN(name, changed_name_of(call));
+  HQL_ASSIGN(value, call.value(2));
+  HQL_ASSIGN(ttl, call.time_to_live(3));
+  return call.give_or_fail(call.caller().apply(cache::Replace{name.cache, name.key, std::move(value), ttl}));
 }
 
 // hql_cache_swap(cache, key, value[, ttl_ms]) -> the old value; NULL: there was none. It stores in both cases
-void fn_cache_swap(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_swap", count, values);
-    HQL_TRY(arguments.expect(3, 4, "hql_cache_swap(cache, key, value[, ttl_ms])"));
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(name, changed_name_of(caller, arguments));
-    HQL_ASSIGN(value, arguments.value(2));
-    HQL_ASSIGN(ttl, arguments.time_to_live(3));
-    return give(context, swap_entry(caller, {name.cache, name.key, std::move(value), ttl}));
-  });
+Status fn_cache_swap(Invocation& call) {
+  HQL_ASSIGN(name, changed_name_of(call));
+  HQL_ASSIGN(value, call.value(2));
+  HQL_ASSIGN(ttl, call.time_to_live(3));
+  return call.give_or_fail(swap_entry(call.caller(), {name.cache, name.key, std::move(value), ttl}));
 }
 
 // hql_cache_cas(cache, key, expected, new[, ttl_ms]) -> 1 when the value was `expected`, else 0. NULL: no such key
-void fn_cache_cas(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_cas", count, values);
-    HQL_TRY(arguments.expect(4, 5, "hql_cache_cas(cache, key, expected, new[, ttl_ms])"));
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(name, changed_name_of(caller, arguments));
-    HQL_ASSIGN(expected, arguments.value(2));
-    HQL_ASSIGN(value, arguments.value(3));
-    HQL_ASSIGN(ttl, arguments.time_to_live(4));
-    return give(context,
-                caller.apply(cache::CompareAndSet{name.cache, name.key, std::move(expected), std::move(value), ttl}));
-  });
+Status fn_cache_cas(Invocation& call) {
+  HQL_ASSIGN(name, changed_name_of(call));
+  HQL_ASSIGN(expected, call.value(2));
+  HQL_ASSIGN(value, call.value(3));
+  HQL_ASSIGN(ttl, call.time_to_live(4));
+  return call.give_or_fail(
+      call.caller().apply(cache::CompareAndSet{name.cache, name.key, std::move(expected), std::move(value), ttl}));
 }
 
 // hql_cache_del(cache, key) -> 1; 0: there was none
-void fn_cache_del(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(name, changed_name_of(caller, Arguments("hql_cache_del", count, values)));
-    return give(context, apply_or_join(caller, cache::Remove{name.cache, name.key}));
-  });
+Status fn_cache_del(Invocation& call) {
+  HQL_ASSIGN(name, changed_name_of(call));
+  return call.give_or_fail(apply_or_join(call.caller(), cache::Remove{name.cache, name.key}));
 }
 
 // hql_cache_ttl(cache, key) -> ms left; NULL: it does not expire, or is not there
-void fn_cache_ttl(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    HQL_ASSIGN(name, name_of(Arguments("hql_cache_ttl", count, values)));
-    const rpc::Call request{.op = rpc::Op::kCacheTtl, .text = name.cache, .key = name.key};
-    HQL_ASSIGN(reply, Caller::of(context).read_shared(request, kQuickMs));
-    return give(context, rpc::decode_value(reply));
-  });
+Status fn_cache_ttl(Invocation& call) {
+  HQL_ASSIGN(name, name_of(call));
+  const rpc::Call request{.op = rpc::Op::kCacheTtl, .text = name.cache, .key = name.key};
+  HQL_ASSIGN(reply, call.caller().read_shared(request));
+  return call.give_or_fail(rpc::decode_value(reply));
 }
 
 // hql_cache_expire(cache, key, ttl_ms) -> 1; 0: there is no such key
-void fn_cache_expire(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_expire", count, values);
-    HQL_ASSIGN(name, name_of(arguments));
-    HQL_ASSIGN(ttl, arguments.time_to_live(2));
-    return give(context, apply_or_join(Caller::of(context), cache::Expire{name.cache, name.key, ttl}));
-  });
+Status fn_cache_expire(Invocation& call) {
+  HQL_ASSIGN(name, name_of(call));
+  HQL_ASSIGN(ttl, call.time_to_live(2));
+  return call.give_or_fail(apply_or_join(call.caller(), cache::Expire{name.cache, name.key, ttl}));
 }
 
 // hql_cache_clear([cache]) -> number of entries; without a name those of all caches
-void fn_cache_clear(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_cache_clear", count, values);
-    HQL_TRY(arguments.expect(0, 1, "hql_cache_clear([cache])"));
-    cache::Clear clear;
-    if (count == 1) {
-      HQL_ASSIGN(cache, cache_of(arguments));
-      if (cache.empty())
-        return base::make_error(base::Code::kArgument,
-                                "hql_cache_clear(''): the name of the cache is empty; "
-                                "hql_cache_clear() without an argument clears all caches");
-      clear.cache = cache;
-    }
-    Caller::of(context).misses().clear();
-    return give(context, apply_or_join(Caller::of(context), clear));
-  });
+Status fn_cache_clear(Invocation& call) {
+  cache::Clear clear;
+  if (call.count() == 1) {
+    HQL_ASSIGN(cache, cache_of(call));
+    if (cache.empty())
+      return base::make_error(base::Code::kArgument,
+                              "hql_cache_clear(''): the name of the cache is empty; "
+                              "hql_cache_clear() without an argument clears all caches");
+    clear.cache = cache;
+  }
+  call.caller().misses().clear();
+  return call.give_or_fail(apply_or_join(call.caller(), clear));
 }
 
 // hql_counter_add(name[, n]) -> the new value
-void fn_counter_add(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_counter_add", count, values);
-    HQL_TRY(arguments.expect(1, 2, "hql_counter_add(name[, n])"));
-    HQL_ASSIGN(name, arguments.text(0, "name"));
-    std::int64_t amount = 1;
-    if (count == 2) {
-      HQL_ASSIGN(given, arguments.integer(1, "n", INT64_MIN, INT64_MAX));
-      amount = given;
-    }
-    return give(context, apply_or_join(Caller::of(context), cache::CounterAdd{name, amount}));
-  });
+Status fn_counter_add(Invocation& call) {
+  HQL_ASSIGN(name, call.text(0, "name"));
+  HQL_ASSIGN(amount, call.count() == 2 ? call.integer(1, "n", INT64_MIN, INT64_MAX) : 1);
+  return call.give_or_fail(apply_or_join(call.caller(), cache::CounterAdd{name, amount}));
 }
 
 // hql_counter_get(name) -> value; NULL: there is no such counter
-void fn_counter_get(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    HQL_ASSIGN(name, Arguments("hql_counter_get", count, values).text(0, "name"));
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(state, caller.fresh_state());
-    const auto here = read_here(state, {"", name});
-    if (!here) {
-      HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCounterGet, .text = name}, kQuickMs));
-      return give(context, rpc::decode_value(reply));
-    }
-    if (*here != nullptr) give_value(context, (*here)->value);
-    return {};
-  });
+Status fn_counter_get(Invocation& call) {
+  HQL_ASSIGN(name, call.text(0, "name"));
+  Caller& caller = call.caller();
+  HQL_ASSIGN(state, caller.fresh_state());
+  const auto here = read_here(state, {"", name});
+  if (!here) {
+    HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCounterGet, .text = name}));
+    return call.give_or_fail(rpc::decode_value(reply));
+  }
+  if (*here != nullptr) return call.give((*here)->value);
+  return {};
 }
 
 // hql_counter_set(name, n) -> n
-void fn_counter_set(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_counter_set", count, values);
-    HQL_ASSIGN(name, arguments.text(0, "name"));
-    HQL_ASSIGN(value, arguments.integer(1, "n", INT64_MIN, INT64_MAX));
-    return give(context, apply_or_join(Caller::of(context), cache::CounterSet{name, value}));
-  });
+Status fn_counter_set(Invocation& call) {
+  HQL_ASSIGN(name, call.text(0, "name"));
+  HQL_ASSIGN(value, call.integer(1, "n", INT64_MIN, INT64_MAX));
+  return call.give_or_fail(apply_or_join(call.caller(), cache::CounterSet{name, value}));
 }
 
 // hql_counter_del(name) -> 1; 0: there was none
-void fn_counter_del(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    HQL_ASSIGN(name, Arguments("hql_counter_del", count, values).text(0, "name"));
-    return give(context, apply_or_join(Caller::of(context), cache::CounterRemove{name}));
-  });
+Status fn_counter_del(Invocation& call) {
+  HQL_ASSIGN(name, call.text(0, "name"));
+  return call.give_or_fail(apply_or_join(call.caller(), cache::CounterRemove{name}));
 }
 
 // hql_counter_clear([glob]) -> number of counters
-void fn_counter_clear(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_counter_clear", count, values);
-    HQL_TRY(arguments.expect(0, 1, "hql_counter_clear([glob])"));
-    HQL_ASSIGN(glob, count == 1 ? arguments.text(0, "glob") : std::string("*"));
-    if (glob.empty() || glob.find('\0') != std::string::npos)
-      return base::make_error(base::Code::kArgument,
-                              "hql_counter_clear(): the pattern is empty or has a zero byte; give one such as "
-                              "'visits/*', or no argument to clear all counters");
-    return give(context, clear_counters(Caller::of(context), glob));
-  });
+Status fn_counter_clear(Invocation& call) {
+  HQL_ASSIGN(glob, call.count() == 1 ? call.text(0, "glob") : std::string("*"));
+  if (glob.empty() || glob.find('\0') != std::string::npos)
+    return base::make_error(base::Code::kArgument,
+                            "hql_counter_clear(): the pattern is empty or has a zero byte; give one such as "
+                            "'visits/*', or no argument to clear all counters");
+  return call.give_or_fail(clear_counters(call.caller(), glob));
 }
 
 constexpr SqlFunction kFunctions[] = {
-    {"hql_cache_put", -1, kActs, fn_cache_put},     {"hql_cache_get", 2, kReads, fn_cache_get},
-    {"hql_cache_take", 2, kActs, fn_cache_take},    {"hql_cache_replace", -1, kActs, fn_cache_replace},
-    {"hql_cache_cas", -1, kActs, fn_cache_cas},     {"hql_cache_del", 2, kActs, fn_cache_del},
-    {"hql_cache_ttl", 2, kReads, fn_cache_ttl},     {"hql_cache_expire", 3, kActs, fn_cache_expire},
-    {"hql_cache_clear", -1, kActs, fn_cache_clear}, {"hql_counter_add", -1, kActs, fn_counter_add},
-    {"hql_counter_get", 1, kReads, fn_counter_get}, {"hql_counter_set", 2, kActs, fn_counter_set},
-    {"hql_counter_del", 1, kActs, fn_counter_del},  {"hql_counter_clear", -1, kActs, fn_counter_clear},
-    {"hql_cache_swap", -1, kActs, fn_cache_swap},
+    {"hql_cache_put", kActs, fn_cache_put, 3, 4, "cache, key, value[, ttl_ms]"},
+    {"hql_cache_get", kReads, fn_cache_get, 2},
+    {"hql_cache_take", kActs, fn_cache_take, 2},
+    {"hql_cache_replace", kActs, fn_cache_replace, 3, 4, "cache, key, value[, ttl_ms]"},
+    {"hql_cache_cas", kActs, fn_cache_cas, 4, 5, "cache, key, expected, new[, ttl_ms]"},
+    {"hql_cache_del", kActs, fn_cache_del, 2},
+    {"hql_cache_ttl", kReads, fn_cache_ttl, 2},
+    {"hql_cache_expire", kActs, fn_cache_expire, 3},
+    {"hql_cache_clear", kActs, fn_cache_clear, 0, 1, "[cache]"},
+    {"hql_counter_add", kActs, fn_counter_add, 1, 2, "name[, n]"},
+    {"hql_counter_get", kReads, fn_counter_get, 1},
+    {"hql_counter_set", kActs, fn_counter_set, 2},
+    {"hql_counter_del", kActs, fn_counter_del, 1},
+    {"hql_counter_clear", kActs, fn_counter_clear, 0, 1, "[glob]"},
+    {"hql_cache_swap", kActs, fn_cache_swap, 3, 4, "cache, key, value[, ttl_ms]"},
 };
 
 }  // namespace

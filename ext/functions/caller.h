@@ -12,16 +12,10 @@
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "cache/state.h"
-#include "client/rpc/call.h"
 #include "ext/functions/misses.h"
 #include "ext/functions/tickets.h"
-#include "net/local/local_client.h"
+#include "ext/target.h"
 #include "vfs/shim.h"
-
-namespace server {
-class OwnedNode;
-class Pending;
-}  // namespace server
 
 namespace ext {
 
@@ -34,8 +28,6 @@ class Caller {
     Caller* caller;
     const SqlFunction* function;
   };
-  // The caller of a running function.
-  static Caller& of(sqlite3_context* context) { return *static_cast<Use*>(sqlite3_user_data(context))->caller; }
   // One user more; release() is for one less, and the last one destroys the caller.
   static Caller* make(sqlite3* db) { return new Caller(db); }
   Caller* share();
@@ -47,18 +39,18 @@ class Caller {
   Misses& misses() { return misses_; }
   Tickets& tickets() { return tickets_; }
 
+  // It is resolved again only after the nodes of the process have changed. A running call shares it.
+  const std::shared_ptr<const Target>& target();
   // The shared state of the node in this process, valid until the next call. Null: the node is in another process.
   base::Result<cache::State*> state();
-  // The node in this process. Null: it is in another one.
-  base::Result<std::shared_ptr<server::OwnedNode>> node();
+
   // That of the main database. A connection without a file has a level of its own, for caches, counters and hql_query().
   [[nodiscard]] vfs::ReadLevel read_level() const { return vfs::read_level_of(db_).value_or(read_level_); }
   void set_read_level(const vfs::ReadLevel& level) { read_level_ = level; }
   // As state(), if that is as fresh as read_level() wants. Null: use read_shared().
   base::Result<cache::State*> fresh_state();
   // Sends a read of caches or counters, which the node answers at read_level(), or at `level`.
-  base::Result<base::Bytes> read_shared(const rpc::Call& read, std::uint32_t timeout_ms);
-  base::Result<base::Bytes> read_shared(const rpc::Call& read, const vfs::ReadLevel& level, std::uint32_t timeout_ms);
+  client::Reply read_shared(const rpc::Call& read, std::optional<vfs::ReadLevel> level = {});
   // A look-up found nothing. `seen`: what the node had applied then; {}: ask the node of this process.
   void missed(const std::string& cache, const std::string& key, base::Index seen);
   // Whether the connection has committed something since it could read up to `seen`.
@@ -66,38 +58,23 @@ class Caller {
 
   // Runs a command of the shared state at its place in the log.
   base::Result<base::Value> apply(const cache::Command& command);
-  // Sends a request for a lock or a topic of this connection. Ends early when the connection is interrupted: then with nothing.
-  base::Result<base::Bytes> call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms);
-  // Another process's node knows this connection by its line, which stays open as long as there is something to keep,
-  // such as "lock 17". let_go() of what is not kept only closes a line that is not needed.
-  void keep(const std::string& what) { kept_.insert(what); }
+  // Sends a request for a lock or a topic of this connection. The node ends its wait when the connection is interrupted.
+  client::Reply call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms);
+  // The node knows this connection by that session.
+  client::Session& session();
+  // The session no longer holds this. Another process's node needs no connection that holds nothing.
   void let_go(const std::string& what);
-  // The line has ended while this was kept, and with it what the node had for this connection.
-  bool has_lost(const std::string& what);
 
  private:
   explicit Caller(sqlite3* db);
-  ~Caller();
-  [[nodiscard]] bool reads_plain_file() const;
-
-  void leave_to_parent();
-  void notice_loss();
-  base::Status tell_of_topics();
-  base::Result<base::Bytes> poll(server::OwnedNode& node, const rpc::Call& request, std::uint32_t timeout_ms,
-                                 const net::LocalClient::Meanwhile& meanwhile);
+  ~Caller() = default;
 
   sqlite3* const db_;
-  unsigned forks_;  // vfs::fork_count(): at another count, what it keeps for locks and topics is the parent's
+  unsigned forks_;  // vfs::fork_count(): at another count, the sessions are the parent's
   int users_ = 1;
-  std::uint64_t identity_ = 0;                           // random; 0: it has not wanted a lock or topic yet
-  std::vector<std::weak_ptr<server::OwnedNode>> known_;  // to these nodes of this process
-  std::unique_ptr<server::Pending> poll_;                // sent to such a node, and not answered in time
-  std::unique_ptr<net::LocalClient> line_;               // to another process's node
-  std::string line_data_dir_;
-  std::set<std::string> kept_;
-  std::set<std::string> lost_;     // what was kept when a line ended
-  std::uint64_t resolved_at_ = 0;  // targets_known() at that time
-  std::weak_ptr<server::OwnedNode> node_;
+  std::map<std::pair<client::Transport, std::string>, client::Session> sessions_;  // a process may run several nodes
+  std::uint64_t resolved_at_ = 0;                                                  // targets_known() at that time
+  std::shared_ptr<const Target> target_;
   std::shared_ptr<cache::State> state_;  // shared with the node
   vfs::ReadLevel read_level_;
   Misses misses_;

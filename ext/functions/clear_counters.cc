@@ -12,7 +12,6 @@
 #include "base/text/json.h"
 #include "exec/joining.h"
 #include "ext/functions/tickets.h"
-#include "ext/runtime.h"
 #include "server/service/shared_service.h"
 
 namespace ext {
@@ -22,7 +21,6 @@ using base::Result;
 using base::Value;
 using Names = std::set<std::string>;
 
-constexpr std::uint32_t kListMs = 5'000;
 constexpr std::size_t kRemovalsInFlightMax = 256;  // they share log entries
 
 // Restores and `hiqlite run` keep their progress in counters. Without those they would restore or import again.
@@ -47,12 +45,8 @@ Result<Names> list_counters(Caller& caller, const std::string& glob) {
   Names names;
   rpc::Call request{.op = rpc::Op::kEntries, .text = glob.size() <= server::kGlobSizeMax ? '\0' + glob : ""};
   while (true) {
-    HQL_ASSIGN(reply, caller.read_shared(request, vfs::kLinearizable, kListMs));
+    HQL_ASSIGN(reply, caller.read_shared(request, vfs::kLinearizable));
     HQL_ASSIGN(page, base::read_json(std::string(base::text_of(reply)), "hql_counters"));
-    if (!request.text.empty() && !page.contains("glob")) {  // an earlier release takes the pattern for a cache
-      request.text.clear();
-      continue;
-    }
     for (const base::Json& row : page["rows"]) {
       HQL_ASSIGN(name, exact_name(row));
       if (is_selected(glob, name)) names.insert(std::move(name));
@@ -74,17 +68,17 @@ Result<Value> remove_at_commit(Caller& caller, const std::string& glob) {
   return Value();
 }
 
-// The last removal is an ordinary call. After it, a remote client sees all of them through any node.
 Result<Value> remove_now(Caller& caller, Names names) {
   std::int64_t removed = 0;
   const auto take_next = [&names] { return cache::CounterRemove{std::move(names.extract(names.begin()).value())}; };
+  const auto target = caller.target();
   Tickets tickets(caller.db());
-  rpc::Call removal{.op = rpc::Op::kApply, .text = rpc::kNoDatabase, .timeout_ms = defaults_of(caller.db()).timeout_ms};
-  while (names.size() > 1) {
+  rpc::Call removal{.op = rpc::Op::kApply, .text = rpc::kNoDatabase, .timeout_ms = target->timeout_ms};
+  while (!names.empty()) {
     std::vector<std::int64_t> sent;
-    while (names.size() > 1 && sent.size() < kRemovalsInFlightMax) {
+    while (!names.empty() && sent.size() < kRemovalsInFlightMax) {
       removal.request = cache::encode(take_next());
-      HQL_ASSIGN(ticket, tickets.submit(removal));
+      HQL_ASSIGN(ticket, tickets.submit(*target, removal));
       sent.push_back(ticket);
     }
     for (const std::int64_t ticket : sent) {
@@ -92,10 +86,6 @@ Result<Value> remove_now(Caller& caller, Names names) {
       HQL_ASSIGN(answer, rpc::decode_value(reply.value_or(base::Bytes())));
       if (answer == Value(std::int64_t{1})) ++removed;
     }
-  }
-  if (!names.empty()) {
-    HQL_ASSIGN(answer, caller.apply(take_next()));
-    if (answer == Value(std::int64_t{1})) ++removed;
   }
   return Value(removed);
 }

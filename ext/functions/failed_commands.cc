@@ -7,7 +7,6 @@
 
 #include "base/text/json.h"
 #include "client/rpc/call.h"
-#include "ext/runtime.h"
 #include "node/node.h"
 #include "vfs/shim.h"
 
@@ -29,9 +28,9 @@ void remember_commit(base::ByteView reply) {
   remembered = {base::Index{base::Reader(reply).u64()}, vfs::error_count()};
 }
 
-void look_for_failed_commands(sqlite3* db) {
+void look_for_failed_commands(Caller& caller) {
   if (!remembered.commit || remembered.errors != vfs::error_count()) return;
-  const auto reply = call(db, {.op = rpc::Op::kEvents}, kEventsMs);
+  const auto reply = caller.target()->ask({.op = rpc::Op::kEvents, .timeout_ms = kEventsMs});
   if (!reply) return;  // the next call asks again
   for (const base::Json& event : base::read_json_or_discard(std::string(base::text_of(*reply)))) {
     if (!event.is_object() || event.value("kind", "") != node::kFailedCommandEvent) continue;

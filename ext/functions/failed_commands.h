@@ -4,13 +4,13 @@
 #pragma once
 
 #include "base/bytes.h"
-#include "base/sqlite.h"
+#include "ext/functions/caller.h"
 
 namespace ext {
 
 // Call it with the reply (Executed) to a request that may have joined commands.
 void remember_commit(base::ByteView reply);
 // Sets the last error of this thread if a command of that commit has failed, unless an error or a write has come since.
-void look_for_failed_commands(sqlite3* db);
+void look_for_failed_commands(Caller& caller);
 
 }  // namespace ext

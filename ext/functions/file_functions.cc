@@ -7,87 +7,67 @@
 #include "base/sqlite_handle.h"
 #include "exec/copy.h"
 #include "exec/migrations/migrate.h"
-#include "ext/functions/lock_wait.h"
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
-#include "vfs/shim.h"
 
 namespace ext {
 namespace {
 
 using base::Status;
 
-// How long the caller `db` wants to wait for the write lock. --timeout and the URI's timeout_ms replace `default_ms`. A busy timeout
+// How long the caller wants to wait for the write lock. --timeout and the URI's timeout_ms replace `default_ms`. A busy timeout
 // only extends the wait, because most drivers set a few seconds without being asked.
-int lock_wait_ms_of(sqlite3* db, int default_ms) {
-  const char* chosen = std::getenv(kLockWaitVariable);
-  if (chosen == nullptr && vfs::connection_info(db).managed)
-    chosen = sqlite3_uri_parameter(sqlite3_db_filename(db, "main"), "timeout_ms");
-  const std::int64_t wait_ms = chosen != nullptr ? std::strtoll(chosen, nullptr, 10)
-                                                 : std::max<std::int64_t>(default_ms, defaults_of(db).timeout_ms);
-  const base::Compiled busy = base::compile(db, "PRAGMA busy_timeout");
+int lock_wait_ms_of(Invocation& call, int default_ms) {
+  const Target& target = call.target();
+  const std::int64_t wait_ms = target.lock_wait_ms.value_or(std::max<std::int64_t>(default_ms, target.timeout_ms));
+  const base::Compiled busy = base::compile(call.db(), "PRAGMA busy_timeout");
   const int busy_ms = busy && sqlite3_step(busy.get()) == SQLITE_ROW ? sqlite3_column_int(busy.get(), 0) : 0;
   return static_cast<int>(std::clamp<std::int64_t>(wait_ms, busy_ms, INT_MAX));
 }
 
 // hql_import(path, name) -> pages: makes a copy of a SQLite file the
 // replicated database `name`, which must not exist or must be empty.
-void fn_import(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_import", count, values);
-    HQL_ASSIGN(path, arguments.text(0, "path"));
-    HQL_ASSIGN(name, arguments.text(1, "name"));
-    HQL_ASSIGN(node, node_of(sqlite3_context_db_handle(context)));
-    const int wait_ms = lock_wait_ms_of(sqlite3_context_db_handle(context), exec::kImportWaitMs);
-    HQL_ASSIGN(pages, exec::import_file(path, name, node, exec::OldTables::kRefuse, wait_ms));
-    sqlite3_result_int64(context, pages);
-    return {};
-  });
+Status fn_import(Invocation& call) {
+  HQL_ASSIGN(path, call.text(0, "path"));
+  HQL_ASSIGN(name, call.text(1, "name"));
+  HQL_ASSIGN(node, call.target().node_with_files());
+  const int wait_ms = lock_wait_ms_of(call, exec::kImportWaitMs);
+  HQL_ASSIGN(pages, exec::import_file(path, name, node, exec::OldTables::kRefuse, wait_ms));
+  return call.give(pages);
 }
 
 // hql_export(name, path) -> pages: writes the current local state to
 // a plain SQLite file (journal_mode=DELETE). `path` must not exist.
-void fn_export(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_export", count, values);
-    HQL_ASSIGN(name, arguments.text(0, "name"));
-    HQL_ASSIGN(path, arguments.text(1, "path"));
-    HQL_ASSIGN(node, node_of(sqlite3_context_db_handle(context)));
-    HQL_ASSIGN(pages, exec::export_file(name, path, node));
-    sqlite3_result_int64(context, pages);
-    return {};
-  });
+Status fn_export(Invocation& call) {
+  HQL_ASSIGN(name, call.text(0, "name"));
+  HQL_ASSIGN(path, call.text(1, "path"));
+  HQL_ASSIGN(node, call.target().node_with_files());
+  HQL_ASSIGN(pages, exec::export_file(name, path, node));
+  return call.give(pages);
 }
 
 // hql_migrate(folder or JSON) -> how many were applied: brings the tables of the connection's database, or of filename_db, up to date.
-void fn_migrate(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_migrate", count, values);
-    HQL_ASSIGN(given, arguments.text(0, "folder or JSON"));
-    sqlite3* const db = sqlite3_context_db_handle(context);
-    HQL_TRY(refuse_remote());
-    HQL_ASSIGN(node, node_of(db));
-    const exec::Warn warn = [](const std::string& text) { tell("migration", "warning: " + text); };
-    HQL_ASSIGN(migrations, given.starts_with('[') ? exec::migrations_of_json(given) : exec::migrations_in(given, warn));
-    const CallDefaults defaults = defaults_of(db);
-    const std::string database = database_of(db);
-    if (database.empty())
-      return base::make_error(base::Code::kArgument,
-                              "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
-    int foreign_keys = 0;
-    sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
-    const exec::MigrateParams params{database, node, foreign_keys != 0 || defaults.foreign_keys, warn,
-                                     lock_wait_ms_of(db, exec::kMigrateWaitMs)};
-    HQL_ASSIGN(applied, exec::migrate(params, migrations));
-    sqlite3_result_int(context, applied);
-    return {};
-  });
+Status fn_migrate(Invocation& call) {
+  HQL_ASSIGN(given, call.text(0, "folder or JSON"));
+  HQL_ASSIGN(node, call.target().node_with_files());
+  const exec::Warn warn = [](const std::string& text) { tell("migration", "warning: " + text); };
+  HQL_ASSIGN(migrations, given.starts_with('[') ? exec::migrations_of_json(given) : exec::migrations_in(given, warn));
+  const std::string& database = call.target().database;
+  if (database.empty())
+    return base::make_error(base::Code::kArgument,
+                            "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
+  int foreign_keys = 0;
+  sqlite3_db_config(call.db(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
+  const exec::MigrateParams params{database, node, foreign_keys != 0 || call.target().foreign_keys, warn,
+                                   lock_wait_ms_of(call, exec::kMigrateWaitMs)};
+  HQL_ASSIGN(applied, exec::migrate(params, migrations));
+  return call.give(applied);
 }
 
 constexpr SqlFunction kFunctions[] = {
-    {"hql_import", 2, kActs, fn_import},
-    {"hql_export", 2, kActs, fn_export},
-    {"hql_migrate", 1, kActs, fn_migrate},
+    {"hql_import", kActs, fn_import, 2},
+    {"hql_export", kActs, fn_export, 2},
+    {"hql_migrate", kActs, fn_migrate, 1},
 };
 
 }  // namespace

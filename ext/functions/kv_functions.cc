@@ -1,7 +1,5 @@
-// hql_kv_put, hql_kv_get, hql_kv_del and the set hql_kv_scan (sql.md, kv.md): the store that needs no leader. With a node in this
+// hql_kv_put, hql_kv_get and hql_kv_del (sql.md, kv.md): the store that needs no leader. With a node in this
 // process they go straight to it: a read of a key that is here takes no message, and no other thread.
-#include "ext/functions/kv_functions.h"
-
 #include <algorithm>
 #include <cstring>
 #include <nlohmann/json.hpp>
@@ -9,9 +7,7 @@
 #include "base/future.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
-#include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"
-#include "ext/runtime.h"
 #include "kv/siblings.h"
 #include "node/key_values.h"
 #include "server/owned_node.h"
@@ -24,12 +20,9 @@ using base::Code;
 using base::Result;
 using base::Status;
 
-constexpr std::uint32_t kAnswerMs = kv::kRequestTime / base::kMillisecond;
-constexpr base::Micros kGrace = 10 * base::kSecond;  // if there is no answer even then, the loop hangs
-
 // A zero byte divides a key from the version of a sibling.
-Result<std::string> key_of(const Arguments& arguments) {
-  HQL_ASSIGN(key, arguments.text(0, "key"));
+Result<std::string> key_of(const Invocation& call) {
+  HQL_ASSIGN(key, call.text(0, "key"));
   if (kv::is_sibling(key)) return base::make_error(Code::kArgument, "the key has a zero byte in it");
   return std::move(key);
 }
@@ -48,19 +41,18 @@ std::optional<std::vector<std::string>> versions_of(const base::Json& value) {
 }
 
 // `known`: those that the function has.
-Result<rpc::KvRequest> options_of(const Arguments& arguments, int position, const char* function,
-                                  std::initializer_list<const char*> known) {
+Result<rpc::KvRequest> options_of(const Invocation& call, int position, std::initializer_list<const char*> known) {
   rpc::KvRequest request;
   kv::Options& options = request.options;
-  if (!arguments.has(position)) return request;
-  HQL_ASSIGN(text, arguments.text(position, "options"));
+  if (!call.has(position)) return request;
+  HQL_ASSIGN(text, call.text(position, "options"));
   const auto wrong = [&](const std::string& why) {
     std::string names;
     for (const char* name : known) names += (names.empty() ? "" : ", ") + std::string(name);
-    return base::make_error(Code::kArgument, std::string(function) + ": options " + text + ": " + why +
+    return base::make_error(Code::kArgument, std::string(call.name()) + ": options " + text + ": " + why +
                                                  "; expected a JSON object with some of: " + names);
   };
-  HQL_ASSIGN(json, base::read_json(text, std::string(function) + ": options"));
+  HQL_ASSIGN(json, base::read_json(text, std::string(call.name()) + ": options"));
   if (!json.is_object()) return wrong("no JSON object");
   for (const auto& item : json.items()) {
     const std::string& name = item.key();
@@ -102,16 +94,15 @@ Result<kv::Outcome> ask_here(server::OwnedNode& owned, Begin begin) {
   if (!owned.use([&](node::Node& node) { begin(node.key_values(), finish); }))
     return base::make_error(Code::kStopped, "the node was stopped; call hql_start() again");
   auto outcome = future->poll();  // without a look at the clock, when the store had it at hand
-  if (!outcome) outcome = future->poll_until(base::now() + kv::kRequestTime + kGrace);
+  if (!outcome) outcome = future->poll_until(base::now() + kv::kRequestTime + client::kGrace);
   if (!outcome) return base::make_error(Code::kUnknownOutcome, "the node did not answer in time");
   return std::move(*outcome);
 }
 
 Status store_entry(Caller& caller, const std::string& key, rpc::KvRequest request) {
-  HQL_ASSIGN(owned, caller.node());
+  const auto owned = caller.target()->owned.lock();
   if (owned == nullptr) {
-    const rpc::Call request_there{.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key};
-    const auto reply = call(caller.db(), request_there, kAnswerMs);
+    const auto reply = caller.target()->ask({.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key});
     return reply ? Status() : Status(reply.error());
   }
   const auto outcome = ask_here(*owned, [&](node::KeyValues& store, const kv::Finish& finish) {
@@ -123,88 +114,57 @@ Status store_entry(Caller& caller, const std::string& key, rpc::KvRequest reques
 // --- functions ---------------------------------------------------------------------------------------------------------------
 
 // hql_kv_put(key, value[, options]) -> 1
-void fn_kv_put(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_kv_put", count, values);
-    HQL_TRY(arguments.expect(2, 3, "hql_kv_put(key, value[, options])"));
-    HQL_ASSIGN(key, key_of(arguments));
-    HQL_ASSIGN(value, arguments.value(1));
-    if (base::is_null(value))
-      return base::make_error(Code::kArgument,
-                              "hql_kv_put: the value is NULL, which is what a missing key has; use hql_kv_del()");
-    HQL_ASSIGN(request, options_of(arguments, 2, "hql_kv_put", {"n", "w", "ttl_ms", "replaces"}));
-    request.value = std::move(value);
-    HQL_TRY(store_entry(Caller::of(context), key, std::move(request)));
-    sqlite3_result_int(context, 1);
-    return {};
-  });
+Status fn_kv_put(Invocation& call) {
+  HQL_ASSIGN(key, key_of(call));
+  HQL_ASSIGN(value, call.value(1));
+  if (base::is_null(value))
+    return base::make_error(Code::kArgument,
+                            "hql_kv_put: the value is NULL, which is what a missing key has; use hql_kv_del()");
+  HQL_ASSIGN(request, options_of(call, 2, {"n", "w", "ttl_ms", "replaces"}));
+  request.value = std::move(value);
+  HQL_TRY(store_entry(call.caller(), key, std::move(request)));
+  return call.give(1);
 }
 
 // hql_kv_del(key[, options]) -> 1
-void fn_kv_del(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_kv_del", count, values);
-    HQL_TRY(arguments.expect(1, 2, "hql_kv_del(key[, options])"));
-    HQL_ASSIGN(key, key_of(arguments));
-    HQL_ASSIGN(request, options_of(arguments, 1, "hql_kv_del", {"n", "w", "replaces"}));
-    HQL_TRY(store_entry(Caller::of(context), key, std::move(request)));
-    sqlite3_result_int(context, 1);
-    return {};
-  });
+Status fn_kv_del(Invocation& call) {
+  HQL_ASSIGN(key, key_of(call));
+  HQL_ASSIGN(request, options_of(call, 1, {"n", "w", "replaces"}));
+  HQL_TRY(store_entry(call.caller(), key, std::move(request)));
+  return call.give(1);
 }
 
 // hql_kv_get(key[, options]) -> value; NULL: there is no such key
-void fn_kv_get(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_kv_get", count, values);
-    HQL_TRY(arguments.expect(1, 2, "hql_kv_get(key[, options])"));
-    HQL_ASSIGN(key, key_of(arguments));
-    HQL_ASSIGN(wanted, options_of(arguments, 1, "hql_kv_get", {"n", "r"}));
-    const kv::Options& options = wanted.options;
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(owned, caller.node());
-    if (owned == nullptr) {
-      const rpc::Call request{.op = rpc::Op::kKvGet, .request = rpc::encode(wanted), .key = key};
-      HQL_ASSIGN(reply, call(caller.db(), request, kAnswerMs));
-      HQL_ASSIGN(value, rpc::decode_value(reply));
-      give_value(context, value);
-      return {};
-    }
-    std::optional<kv::SharedEntry> here;
-    owned->use([&](node::Node& node) { here = node.key_values().find_here(key, options); });
-    if (!here) {
-      HQL_ASSIGN(outcome, ask_here(*owned, [&](node::KeyValues& store, const kv::Finish& finish) {
-                   store.get(key, options, finish);
-                 }));
-      here = outcome.entry;
-    }
-    if (*here != nullptr) give_value(context, (*here)->value);
-    return {};
-  });
+Status fn_kv_get(Invocation& call) {
+  HQL_ASSIGN(key, key_of(call));
+  HQL_ASSIGN(wanted, options_of(call, 1, {"n", "r"}));
+  const kv::Options& options = wanted.options;
+  Caller& caller = call.caller();
+  const auto owned = caller.target()->owned.lock();
+  if (owned == nullptr) {
+    HQL_ASSIGN(reply, call.target().ask({.op = rpc::Op::kKvGet, .request = rpc::encode(wanted), .key = key}));
+    return call.give_or_fail(rpc::decode_value(reply));
+  }
+  std::optional<kv::SharedEntry> here;
+  owned->use([&](node::Node& node) { here = node.key_values().find_here(key, options); });
+  if (!here) {
+    HQL_ASSIGN(outcome, ask_here(*owned, [&](node::KeyValues& store, const kv::Finish& finish) {
+                 store.get(key, options, finish);
+               }));
+    here = outcome.entry;
+  }
+  if (*here != nullptr) return call.give((*here)->value);
+  return {};
 }
 
 constexpr SqlFunction kFunctions[] = {
-    {"hql_kv_put", -1, kActs, fn_kv_put},
-    {"hql_kv_get", -1, kReads, fn_kv_get},
-    {"hql_kv_del", -1, kActs, fn_kv_del},
+    {"hql_kv_put", kActs, fn_kv_put, 2, 3, "key, value[, options]"},
+    {"hql_kv_get", kReads, fn_kv_get, 1, 2, "key[, options]"},
+    {"hql_kv_del", kActs, fn_kv_del, 1, 2, "key[, options]"},
 };
 
 }  // namespace
 
 std::span<const SqlFunction> kv_functions() { return kFunctions; }
-
-Result<rpc::KvRows> kv_scan(sqlite3* db, const std::string& prefix, const std::string& after) {
-  HQL_ASSIGN(target, target_of(db));
-  if (target.owned == nullptr) {
-    HQL_ASSIGN(reply, call(db, {.op = rpc::Op::kKvScan, .text = prefix, .key = after}, kAnswerMs));
-    return rpc::decode_kv_rows(reply);
-  }
-  HQL_ASSIGN(outcome, ask_here(*target.owned, [&](node::KeyValues& store, const kv::Finish& finish) {
-               store.scan(prefix, after, kv::kScanMax, finish);
-             }));
-  rpc::KvRows rows;
-  target.owned->use([&](node::Node& node) { rows = server::rows_of(node, outcome); });
-  return rows;
-}
 
 }  // namespace ext

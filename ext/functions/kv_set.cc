@@ -3,7 +3,7 @@
 #include <memory>
 #include <utility>
 
-#include "ext/functions/kv_functions.h"
+#include "client/rpc/kv_call.h"
 #include "ext/functions/sql_function.h"
 #include "ext/functions/table_function.h"
 #include "kv/siblings.h"
@@ -18,7 +18,8 @@ constexpr Column kSiblingColumns[] = {Column::kValue, Column::kVersion, Column::
 
 class KvTableRows final : public TableRows {
  public:
-  KvTableRows(const Column* columns, const TableCall& call) : columns_(columns), db_(call.db), asked_(call.text(0)) {
+  KvTableRows(const Column* columns, const TableCall& call)
+      : columns_(columns), target_(call.caller->target()), asked_(call.text(0)) {
     // An argument NULL is the condition `prefix = NULL`, which no row meets.
     const bool is_null = call.argument(0) != nullptr && sqlite3_value_type(call.argument(0)) == SQLITE_NULL;
     // Without a key, the siblings of every key are meant, or of none: neither has an answer.
@@ -29,7 +30,9 @@ class KvTableRows final : public TableRows {
     if (++at_ < rows_.rows.size()) return true;
     if (!rows_.more) return false;
     const std::string after = rows_.rows.empty() ? "" : rows_.rows.back().key;
-    HQL_ASSIGN(rows, kv_scan(db_, columns_ == kSiblingColumns ? kv::siblings_of(asked_) : asked_, after));
+    const std::string prefix = columns_ == kSiblingColumns ? kv::siblings_of(asked_) : asked_;
+    HQL_ASSIGN(reply, target_->ask({.op = rpc::Op::kKvScan, .text = prefix, .key = after}));
+    HQL_ASSIGN(rows, rpc::decode_kv_rows(reply));
     rows_ = std::move(rows);
     at_ = 0;
     return !rows_.rows.empty();
@@ -56,7 +59,7 @@ class KvTableRows final : public TableRows {
 
  private:
   const Column* const columns_;
-  sqlite3* const db_;
+  const std::shared_ptr<const Target> target_;
   const std::string asked_;
   rpc::KvRows rows_;
   std::size_t at_ = 0;

@@ -14,7 +14,6 @@
 #include "ext/functions/query_connections.h"
 #include "ext/functions/sql_function.h"
 #include "ext/functions/table_function.h"
-#include "ext/runtime.h"
 #include "vfs/boundary.h"
 #include "vfs/shim.h"
 
@@ -50,7 +49,8 @@ class QueryRows final : public TableRows {
     HQL_ASSIGN(values, exec::parameters_of_json(parameters.empty() ? "[]" : parameters,
                                                 "hql_query(): argument 2 (parameters)"));
     source_.params = std::move(values);
-    return uses_remote(call_.db) ? fetch() : prepare();
+    const auto target = call_.caller->target();
+    return target->is_remote() ? fetch(*target) : prepare(*target);
   }
 
   base::Result<bool> next() override {
@@ -83,31 +83,21 @@ class QueryRows final : public TableRows {
     return given.empty() ? vfs::to_string(call_.caller->read_level()) : given;
   }
 
-  Status fetch() {
-    const CallDefaults defaults = defaults_of(call_.db);
+  Status fetch(const Target& target) {
     exec::Request request{.kind = exec::RequestKind::kReturning, .statements = {}};
     request.statements.push_back(std::move(source_));
-    rpc::Call query{.op = rpc::Op::kQuery,
-                    .text = defaults.database,
-                    .timeout_ms = defaults.timeout_ms,
-                    .request = exec::encode(request),
-                    .key = level()};
-    auto rows = call(call_.db, query, defaults.timeout_ms);
-    if (!rows && rows.error().code == Code::kArgument && query.key == vfs::to_string(vfs::kCurrent)) {
-      query.key = vfs::to_string(vfs::kLinearizable);  // a node of an earlier release
-      rows = call(call_.db, query, defaults.timeout_ms);
-    }
-    if (!rows) return rows.error();
-    fetched_ = base::text_of(*rows);
+    HQL_ASSIGN(rows,
+               target.ask({rpc::Op::kQuery, target.database, 0, target.timeout_ms, exec::encode(request), level()}));
+    fetched_ = base::text_of(rows);
     return {};
   }
 
-  Status prepare() {
-    const std::string name = database_of(call_.db);
-    HQL_ASSIGN(node, node_of(call_.db));
+  Status prepare(const Target& target) {
+    HQL_ASSIGN(node, target.node_with_files());
     const std::string wanted = level();
     HQL_TRY(vfs::parse_read_level(wanted));
-    HQL_ASSIGN(connection, take_query_connection(call_.table, exec::uri_of(name, node) + "&mode=ro", wanted));
+    HQL_ASSIGN(connection,
+               take_query_connection(call_.table, exec::uri_of(target.database, node) + "&mode=ro", wanted));
     connection_ = std::move(connection);
     auto statement = connection_.sandbox->prepare(source_.sql);
     if (!statement && statement.error().code == Code::kRefused)

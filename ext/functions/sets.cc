@@ -10,7 +10,6 @@
 #include "ext/functions/caller.h"
 #include "ext/functions/sql_function.h"
 #include "ext/functions/table_function.h"
-#include "ext/runtime.h"
 #include "server/service/shared_service.h"
 
 namespace ext {
@@ -18,7 +17,6 @@ namespace {
 
 using base::Json;
 
-constexpr std::uint32_t kQuickMs = 5'000;
 constexpr std::uint32_t kSlowMs = 600'000;  // a server far away is asked
 
 struct Set {
@@ -30,18 +28,17 @@ struct Set {
   // is the array, or it is one object, which makes one row.
   const char* array = nullptr;
   int arguments = 0;
-  std::uint32_t timeout_ms = kQuickMs;
-  base::Result<std::string> (*local)(sqlite3*) = nullptr;  // answers instead of the node
+  std::uint32_t timeout_ms = 0;                                           // 0: Target::quick_ms
+  base::Result<std::string> (*local)(sqlite3*, const Target&) = nullptr;  // answers instead of the node
   const char* missing = nullptr;  // the first argument is a text that must be given; what to say without it
 };
 
 // A connection without a file shows filename_db, which is what hql_migrate() changes there.
-base::Result<std::string> migrations_of(sqlite3* db) {
+base::Result<std::string> migrations_of(sqlite3* db, const Target& target) {
+  HQL_ASSIGN(node, target.node_with_files());
   const char* const file = sqlite3_db_filename(db, "main");
-  const std::string database = file == nullptr || *file == '\0' ? defaults_of(db).database : "";
-  if (database.empty()) return exec::applied_migrations(db);
-  HQL_ASSIGN(node, node_of(db));
-  return exec::applied_migrations(database, node);
+  if ((file != nullptr && *file != '\0') || target.database.empty()) return exec::applied_migrations(db);
+  return exec::applied_migrations(target.database, node);
 }
 
 const std::vector<Set>& all_sets() {
@@ -99,7 +96,7 @@ const std::vector<Set>& all_sets() {
        rpc::Op::kEntries,
        "rows",
        2,
-       kQuickMs,
+       0,
        nullptr,
        "hql_cache_keys(cache[, glob]) needs the name of a cache; hql_caches lists them"},
       {"hql_counters", "CREATE TABLE x(name TEXT, value INTEGER)", {"name", "value"}, rpc::Op::kEntries, "rows"},
@@ -129,7 +126,7 @@ const std::vector<Set>& all_sets() {
        rpc::Op::kStatus,
        nullptr,
        0,
-       kQuickMs,
+       0,
        migrations_of},
       {"hql_topics", "CREATE TABLE x(topic TEXT, last_number INTEGER)", {"topic", "last_number"}, rpc::Op::kTopics},
   };
@@ -168,18 +165,16 @@ class SetRows final : public TableRows {
 
  private:
   base::Result<std::string> ask(const rpc::Call& request) {
-    if (set_.local != nullptr) {
-      HQL_TRY(refuse_remote());
-      return set_.local(call_.db);
-    }
-    HQL_ASSIGN(reply, rpc::reads_shared_state(request.op) ? call_.caller->read_shared(request, set_.timeout_ms)
-                                                          : call(call_.db, request, set_.timeout_ms));
+    const auto target = call_.caller->target();
+    if (set_.local != nullptr) return set_.local(call_.db, *target);
+    const bool has_level = rpc::operation(request.op).effect == rpc::Effect::kReadsCaches;
+    HQL_ASSIGN(reply, has_level ? call_.caller->read_shared(request) : target->ask(request));
     return std::string(base::text_of(reply));
   }
 
   // Gets the next rows: all, or as many as the node gives at a time.
   base::Status fetch() {
-    rpc::Call request{.op = set_.op, .number = next_};
+    rpc::Call request{.op = set_.op, .number = next_, .timeout_ms = set_.timeout_ms};
     if (set_.missing != nullptr || set_.op == rpc::Op::kBackups || set_.op == rpc::Op::kBackupRanges) {
       request.text = call_.text(0);
       if (request.text.empty() && set_.missing != nullptr) return base::make_error(base::Code::kArgument, set_.missing);
@@ -188,14 +183,9 @@ class SetRows final : public TableRows {
     }
     const bool has_glob = call_.argument(1) != nullptr;  // hql_cache_keys
     const std::string glob = call_.text(1);
-    const bool sends_glob = has_glob && node_matches_ && glob.size() <= server::kGlobSizeMax;
-    if (sends_glob) request.text += '\0' + glob;
+    if (has_glob && glob.size() <= server::kGlobSizeMax) request.text += '\0' + glob;
     HQL_ASSIGN(answer, ask(request));
     HQL_ASSIGN(json, base::read_json(answer, set_.name));
-    if (sends_glob && !json.contains("glob")) {  // it has taken the pattern for a part of the cache's name
-      node_matches_ = false;
-      return fetch();
-    }
     next_ = json.is_object() ? json.value("next", std::uint64_t{0}) : 0;
     if (set_.op == rpc::Op::kActivity && json.is_object())
       for (const Json& node : json.value("missing", Json::array()))
@@ -214,7 +204,6 @@ class SetRows final : public TableRows {
   std::size_t at_ = 0;
   std::uint64_t next_ = 0;  // where the answer goes on; 0: it is complete
   bool asked_ = false;
-  bool node_matches_ = true;  // false: the node is of a release that takes no pattern
 };
 
 base::Result<std::unique_ptr<TableRows>> open_set(const TableFunction& function, const TableCall& call) {

@@ -68,18 +68,23 @@ base::Status refuse_full_text(sqlite3* db, const std::string& name, const std::s
   return {};
 }
 
-base::Error Arguments::wrong(int position, const char* name, const std::string& text) const {
+base::Error Invocation::wrong(int position, const char* name, const std::string& text) const {
   return base::make_error(base::Code::kArgument, std::string(function_) + "(): argument " +
                                                      std::to_string(position + 1) + " (" + name + "): " + text);
 }
 
-base::Status Arguments::expect(int least, int most, const char* usage) const {
-  if (count_ >= least && (most < 0 || count_ <= most)) return {};
-  return base::make_error(base::Code::kArgument, std::string(function_) + "() was called with " +
-                                                     std::to_string(count_) + " arguments; usage: " + usage);
+base::Status Invocation::give(const base::Value& value) const {
+  give_value(context_, value);
+  return {};
 }
 
-base::Result<base::Value> Arguments::value(int position) const {
+base::Status Invocation::give_number(rpc::Call request) {
+  HQL_ASSIGN(reply, target().ask(std::move(request)));
+  HQL_ASSIGN(number, reply.empty() ? std::uint64_t{1} : rpc::decode_number(reply));
+  return give(static_cast<std::int64_t>(number));
+}
+
+base::Result<base::Value> Invocation::value(int position) const {
   sqlite3_value* const value = values_[position];
   switch (sqlite3_value_type(value)) {
     case SQLITE_INTEGER:
@@ -104,7 +109,7 @@ base::Result<base::Value> Arguments::value(int position) const {
   }
 }
 
-base::Result<std::string> Arguments::text(int position, const char* name) const {
+base::Result<std::string> Invocation::text(int position, const char* name) const {
   if (!has(position)) return wrong(position, name, "a text is required, got NULL");
   if (sqlite3_value_type(values_[position]) == SQLITE_BLOB) return wrong(position, name, "expected a text, got a blob");
   const auto* text = reinterpret_cast<const char*>(sqlite3_value_text(values_[position]));
@@ -112,8 +117,8 @@ base::Result<std::string> Arguments::text(int position, const char* name) const 
   return std::string(text, static_cast<std::size_t>(sqlite3_value_bytes(values_[position])));
 }
 
-base::Result<std::int64_t> Arguments::integer(int position, const char* name, std::int64_t low,
-                                              std::int64_t high) const {
+base::Result<std::int64_t> Invocation::integer(int position, const char* name, std::int64_t low,
+                                               std::int64_t high) const {
   if (position >= count_ || sqlite3_value_numeric_type(values_[position]) != SQLITE_INTEGER)
     return wrong(position, name,
                  "expected an integer, got " + (position < count_ ? shown(values_[position]) : "nothing"));
@@ -124,14 +129,14 @@ base::Result<std::int64_t> Arguments::integer(int position, const char* name, st
   return value;
 }
 
-base::Result<std::uint32_t> Arguments::milliseconds(int position, const char* name, std::uint32_t fallback) const {
+base::Result<std::uint32_t> Invocation::milliseconds(int position, const char* name, std::uint32_t fallback) const {
   constexpr std::int64_t kDay = 24LL * 3600 * 1000;
   if (!has(position)) return fallback;
   HQL_ASSIGN(value, integer(position, name, 0, kDay));
   return static_cast<std::uint32_t>(value);
 }
 
-base::Result<base::Micros> Arguments::time_to_live(int position) const {
+base::Result<base::Micros> Invocation::time_to_live(int position) const {
   if (!has(position)) return base::Micros{0};
   HQL_ASSIGN(time_ms, integer(position, "ttl_ms", 0, cache::kTimeToLiveMax / base::kMillisecond));
   return time_ms * base::kMillisecond;

@@ -13,16 +13,19 @@
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "base/value.h"
+#include "ext/functions/caller.h"
 
 namespace ext {
 
-class Caller;
+class Invocation;
 
 struct SqlFunction {
   const char* name;
-  int arguments;  // -1: any number
-  int flags;      // SQLITE_UTF8; also SQLITE_DIRECTONLY for functions that change something: not for views and triggers
-  void (*call)(sqlite3_context*, int, sqlite3_value**) noexcept;
+  int flags;  // SQLITE_UTF8; also SQLITE_DIRECTONLY for functions that change something: not for views and triggers
+  base::Status (*run)(Invocation&);
+  int least;                    // arguments
+  int most = least;             // -1: any number
+  const char* usage = nullptr;  // the arguments, for the error; without it SQLite checks their number
 };
 inline constexpr int kReads = SQLITE_UTF8;
 inline constexpr int kActs = SQLITE_UTF8 | SQLITE_DIRECTONLY;
@@ -53,13 +56,26 @@ void give_value(sqlite3_context* context, const base::Value& value);
 // They take such names from the schema, and SQLite does not apply DIRECTONLY there (docs/internals/sqlite.md).
 base::Status refuse_full_text(sqlite3* db, const std::string& name, const std::string& spelling);
 
-// The arguments of a function, by position. Errors name the function, the argument and what was given.
-class Arguments {
+// One call of a function: its arguments by position, its target, and its result. Errors name the function, the argument and what was given.
+class Invocation {
  public:
-  Arguments(const char* function, int count, sqlite3_value** values)
-      : function_(function), count_(count), values_(values) {}
+  Invocation(const Caller::Use& use, sqlite3_context* context, int count, sqlite3_value** values)
+      : function_(use.function->name), caller_(*use.caller), context_(context), count_(count), values_(values) {}
+  [[nodiscard]] const char* name() const { return function_; }
+  [[nodiscard]] Caller& caller() const { return caller_; }
+  [[nodiscard]] sqlite3* db() const { return caller_.db(); }
+  // Resolved at its first use, because that attaches a forked child.
+  const Target& target() { return *(target_ != nullptr ? target_ : target_ = caller_.target()); }
+
+  // Each sets the result, or returns the error of its argument.
+  base::Status give(const base::Value& value) const;
+  base::Status give_or_fail(const base::Result<base::Value>& value) const {
+    return value ? give(*value) : value.error();
+  }
+  // Asks the target. The result is the number in the reply; 1 if the reply is empty.
+  base::Status give_number(rpc::Call request);
+
   [[nodiscard]] int count() const { return count_; }
-  [[nodiscard]] sqlite3_value* raw(int position) const { return values_[position]; }
   [[nodiscard]] bool has(int position) const {
     return position < count_ && sqlite3_value_type(values_[position]) != SQLITE_NULL;
   }
@@ -71,26 +87,15 @@ class Arguments {
   base::Result<std::uint32_t> milliseconds(int position, const char* name, std::uint32_t fallback) const;
   // The same for a time to live, which may be long. 0 when it is missing or NULL.
   base::Result<base::Micros> time_to_live(int position) const;
-  // Checks that there are `least` to `most` arguments.
-  base::Status expect(int least, int most, const char* usage) const;
 
  private:
   base::Error wrong(int position, const char* name, const std::string& text) const;
   const char* function_;
+  Caller& caller_;
+  sqlite3_context* context_;
+  std::shared_ptr<const Target> target_;
   int count_;
   sqlite3_value** values_;
 };
-
-// Runs `body`, which returns a Status. Its error, or an exception
-// of the standard library (memory), becomes the statement's error.
-template <class Body>
-void guarded(sqlite3_context* context, Body&& body) noexcept {
-  try {
-    const base::Status status = body();
-    if (!status) fail(context, status.error());
-  } catch (...) {
-    sqlite3_result_error_nomem(context);
-  }
-}
 
 }  // namespace ext

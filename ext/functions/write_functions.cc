@@ -8,13 +8,9 @@
 #include "exec/joining.h"
 #include "exec/json.h"
 #include "exec/request.h"
-#include "exec/sandbox/sql_outline.h"
-#include "ext/functions/caller.h"
 #include "ext/functions/failed_commands.h"
 #include "ext/functions/query_connections.h"
 #include "ext/functions/sql_function.h"
-#include "ext/runtime.h"
-#include "server/service/answers.h"
 #include "vfs/shim.h"
 
 namespace ext {
@@ -23,7 +19,6 @@ namespace {
 using base::Code;
 using base::Result;
 using base::Status;
-using exec::Answer;
 using exec::Request;
 using exec::RequestKind;
 
@@ -71,12 +66,12 @@ Result<Options> options_of(const std::string& text) {
   return options;
 }
 
-Result<exec::Statement> statement_of(const Arguments& arguments, int first) {
-  HQL_ASSIGN(sql, arguments.text(first, "sql"));
+Result<exec::Statement> statement_of(const Invocation& call, int first) {
+  HQL_ASSIGN(sql, call.text(first, "sql"));
   exec::Statement statement;
   statement.sql = std::move(sql);
-  for (int i = first + 1; i < arguments.count(); ++i) {
-    HQL_ASSIGN(value, arguments.value(i));
+  for (int i = first + 1; i < call.count(); ++i) {
+    HQL_ASSIGN(value, call.value(i));
     statement.params.push_back(std::move(value));
   }
   return statement;
@@ -93,10 +88,10 @@ Request request_of(RequestKind kind, exec::Statement statement) {
 }
 
 // Those of the call, of its connection, and of the launcher.
-std::vector<cache::Fence> fences_of(const Options& options, const vfs::ConnectionInfo& info, const Target& target) {
+std::vector<cache::Fence> fences_of(const Options& options, const Target& target) {
   std::vector<cache::Fence> fences;
   if (options.fence) fences.push_back(*options.fence);
-  for (const std::optional<vfs::Fence>& each : {info.fence, launcher_fence_of(target)}) {
+  for (const std::optional<vfs::Fence>& each : {target.fence, target.launcher_fence}) {
     if (!each) continue;
     cache::Fence fence{each->lock, each->token};
     if (std::find(fences.begin(), fences.end(), fence) == fences.end()) fences.push_back(std::move(fence));
@@ -104,209 +99,117 @@ std::vector<cache::Fence> fences_of(const Options& options, const vfs::Connectio
   return fences;
 }
 
-// For the database that the call means: the one in its options, else the
-// connection's main database if that is one of the node's, else `filename_db`.
-Result<rpc::Call> call_of(sqlite3* db, Request& request, const Options& options) {
-  const auto info = vfs::connection_info(db);
-  const CallDefaults defaults = defaults_of(db);
-  const std::string database = !options.database.empty() ? options.database : database_of(db);
-  if (vfs::writes_to(db, database))
+Result<rpc::Call> call_of(Invocation& call, Request& request, const Options& options) {
+  const Target& target = call.target();
+  HQL_ASSIGN(node, target.client);
+  const std::string& database = !options.database.empty() ? options.database : target.database;
+  if (vfs::writes_to(call.db(), database))
     return base::make_error(
         Code::kMisuse,
         "this connection has an open write transaction on \"" + database +
             "\": it would wait for itself; COMMIT first, or write with plain SQL inside the transaction");
   int foreign_keys = 0;
-  sqlite3_db_config(db, SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
+  sqlite3_db_config(call.db(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
   request.foreign_keys = foreign_keys != 0 ? 1 : 0;
   request.timeout_ms = options.timeout_ms;
-  HQL_ASSIGN(target, target_of(db));
-  request.fences = fences_of(options, info, target);
+  request.fences = fences_of(options, target);
   request.once = options.once;
-  const std::uint32_t timeout = options.timeout_ms != 0 ? options.timeout_ms : defaults.timeout_ms;
-  return rpc::Call{.op = rpc::Op::kExecute, .text = database, .timeout_ms = timeout, .request = exec::encode(request)};
+  return node->execute_call(database, request, options.timeout_ms != 0 ? options.timeout_ms : target.timeout_ms);
 }
 
-// Such a statement may run twice. One that calls functions of ours may act.
-bool surely_reads(const Request& request) {
-  const exec::Statement& first = request.statements.front();
-  const bool one = request.kind == RequestKind::kExecute || request.kind == RequestKind::kReturning;
-  return one && exec::verb_of(first.sql) == exec::Verb::kSelect && sqlite3_strlike("%hql_%", first.sql.c_str(), 0) != 0;
+Status give_outcome(Invocation& call, const Request& request, base::ByteView reply) {
+  remember_commit(reply);
+  HQL_ASSIGN(answer, rpc::answer_in(reply, request));
+  if (answer.rows_changed > 0) call.caller().misses().clear();
+  if (request.kind == RequestKind::kExecute) return call.give(answer.rows_changed);
+  return call.give(base::number_repeated_keys(std::move(answer.json), base::PlainKey::kAll));
 }
 
-// A process that does not run the node sends a request again when the answer is lost: through another node, or to the next owner. It needs a key
-// for that, so that the request is applied once. But behind a fence the second one would fail because the lock went with the connection.
-// An attached process uses the key to find the answer of the first one then (ext/owner_writes.h).
-bool repeatable(sqlite3* db, const Request& request, Options& options) {
-  const auto target = target_of(db);
-  if (!target || target->owned != nullptr || (options.fence && target->remote != nullptr)) return false;
-  const std::uint32_t timeout_ms = options.timeout_ms != 0 ? options.timeout_ms : defaults_of(db).timeout_ms;
-  if (options.once.empty() && !surely_reads(request)) {
-    if (timeout_ms > server::kCallMs) return false;
-    options.once = server::key_of_call(timeout_ms);
-  }
-  return !options.fence;
-}
-
-Result<Answer> send(sqlite3_context* context, Request request, const Options& given) {
-  Caller& caller = Caller::of(context);
-  const auto attempt = [&](const Options& options, bool once) -> Result<base::Bytes> {
-    HQL_ASSIGN(execute, call_of(caller.db(), request, options));
-    execute.once = once;
-    return call(caller.db(), execute, execute.timeout_ms);
-  };
-  Options options = given;
-  const bool once = repeatable(caller.db(), request, options);
-  auto reply = attempt(options, once);
-  // There may be no room for the key, which the caller did not ask for. Nothing was applied.
-  if (!reply && reply.error().code == Code::kFull && options.once != given.once) reply = attempt(given, false);
-  if (!reply) return reply.error();
-  remember_commit(*reply);
-  auto answer = rpc::answer_in(*reply, request);
-  if (answer && answer->rows_changed > 0) caller.misses().clear();
-  if (answer) answer->json = base::number_repeated_keys(std::move(answer->json), base::PlainKey::kAll);
-  return answer;
+Status send(Invocation& call, Request request, const Options& options = {}) {
+  HQL_ASSIGN(execute, call_of(call, request, options));
+  HQL_ASSIGN(reply, call.target().ask(std::move(execute)));
+  return give_outcome(call, request, reply);
 }
 
 // hql_execute(sql, ...) -> rows changed
-void fn_execute(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_execute", count, values);
-    HQL_TRY(arguments.expect(1, -1, "hql_execute(sql[, parameter ...])"));
-    HQL_ASSIGN(statement, statement_of(arguments, 0));
-    HQL_ASSIGN(answer, send(context, request_of(RequestKind::kExecute, std::move(statement)), {}));
-    sqlite3_result_int64(context, answer.rows_changed);
-    return {};
-  });
+Status fn_execute(Invocation& call) {
+  HQL_ASSIGN(statement, statement_of(call, 0));
+  return send(call, request_of(RequestKind::kExecute, std::move(statement)));
 }
 
 // hql_execute_opts(json, sql, ...) -> rows changed
-void fn_execute_opts(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_execute_opts", count, values);
-    HQL_TRY(arguments.expect(2, -1, "hql_execute_opts(json, sql[, parameter ...])"));
-    HQL_ASSIGN(json, arguments.text(0, "json"));
-    HQL_ASSIGN(options, options_of(json));
-    HQL_ASSIGN(statement, statement_of(arguments, 1));
-    HQL_ASSIGN(answer, send(context, request_of(RequestKind::kExecute, std::move(statement)), options));
-    sqlite3_result_int64(context, answer.rows_changed);
-    return {};
-  });
+Status fn_execute_opts(Invocation& call) {
+  HQL_ASSIGN(json, call.text(0, "json"));
+  HQL_ASSIGN(options, options_of(json));
+  HQL_ASSIGN(statement, statement_of(call, 1));
+  return send(call, request_of(RequestKind::kExecute, std::move(statement)), options);
 }
 
 // hql_submit(sql, ...) -> ticket
-void fn_submit(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_submit", count, values);
-    HQL_TRY(arguments.expect(1, -1, "hql_submit(sql[, parameter ...])"));
-    HQL_ASSIGN(statement, statement_of(arguments, 0));
-    Caller& caller = Caller::of(context);
-    Request request = request_of(RequestKind::kExecute, std::move(statement));
-    Options options;
-    const bool once = repeatable(caller.db(), request, options);
-    HQL_ASSIGN(write, call_of(caller.db(), request, options));
-    write.once = once;
-    HQL_ASSIGN(ticket, caller.tickets().submit(std::move(write)));
-    sqlite3_result_int64(context, ticket);
-    return {};
-  });
+Status fn_submit(Invocation& call) {
+  HQL_ASSIGN(statement, statement_of(call, 0));
+  Request request = request_of(RequestKind::kExecute, std::move(statement));
+  HQL_ASSIGN(write, call_of(call, request, {}));
+  HQL_ASSIGN(ticket, call.caller().tickets().submit(call.target(), std::move(write)));
+  return call.give(ticket);
 }
 
 // hql_collect(ticket[, ms]) -> rows changed; NULL: not decided within `ms`
-void fn_collect(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_collect", count, values);
-    HQL_TRY(arguments.expect(1, 2, "hql_collect(ticket[, ms])"));
-    HQL_ASSIGN(ticket, arguments.integer(0, "ticket", 1, INT64_MAX));
-    std::optional<std::uint32_t> patience;
-    if (arguments.has(1)) {
-      HQL_ASSIGN(given, arguments.milliseconds(1, "ms", 0));
-      patience = given;
-    }
-    Caller& caller = Caller::of(context);
-    HQL_ASSIGN(reply, caller.tickets().collect(ticket, patience));
-    if (!reply) return {};
-    remember_commit(*reply);
-    HQL_ASSIGN(answer, rpc::answer_in(*reply, {.kind = RequestKind::kExecute, .statements = {}}));
-    if (answer.rows_changed > 0) caller.misses().clear();
-    sqlite3_result_int64(context, answer.rows_changed);
-    return {};
-  });
+Status fn_collect(Invocation& call) {
+  HQL_ASSIGN(ticket, call.integer(0, "ticket", 1, INT64_MAX));
+  HQL_ASSIGN(patience, call.milliseconds(1, "ms", 0));
+  HQL_ASSIGN(reply, call.caller().tickets().collect(ticket, call.has(1) ? std::optional(patience) : std::nullopt));
+  return reply ? give_outcome(call, {}, *reply) : base::ok();
 }
 
 // hql_execute_returning(sql, ...) -> JSON array of rows
-void fn_execute_returning(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_execute_returning", count, values);
-    HQL_TRY(arguments.expect(1, -1, "hql_execute_returning(sql[, parameter ...])"));
-    HQL_ASSIGN(statement, statement_of(arguments, 0));
-    HQL_ASSIGN(answer, send(context, request_of(RequestKind::kReturning, std::move(statement)), {}));
-    give_text(context, answer.json);
-    return {};
-  });
+Status fn_execute_returning(Invocation& call) {
+  HQL_ASSIGN(statement, statement_of(call, 0));
+  return send(call, request_of(RequestKind::kReturning, std::move(statement)));
 }
 
 // hql_batch(script) -> JSON per statement, atomic
-void fn_batch(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_batch", count, values);
-    HQL_ASSIGN(script, arguments.text(0, "script"));
-    HQL_ASSIGN(answer, send(context, request_of(RequestKind::kBatch, exec::Statement{std::move(script), {}}), {}));
-    give_text(context, answer.json);
-    return {};
-  });
+Status fn_batch(Invocation& call) {
+  HQL_ASSIGN(script, call.text(0, "script"));
+  return send(call, request_of(RequestKind::kBatch, exec::Statement{std::move(script), {}}));
 }
 
 // hql_txn('[["sql",p...],...]') -> JSON per statement, atomic
-void fn_txn(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_txn", count, values);
-    HQL_ASSIGN(json, arguments.text(0, "statements"));
-    HQL_ASSIGN(statements, exec::statements_of_json(json));
-    const bool refers = exec::has_references(statements);
-    const auto answer = send(context, request_of(RequestKind::kTransaction, std::move(statements)), {});
-    if (!answer) return refers ? exec::explain_refused_references(answer.error()) : answer.error();
-    give_text(context, answer->json);
-    return {};
-  });
+Status fn_txn(Invocation& call) {
+  HQL_ASSIGN(json, call.text(0, "statements"));
+  HQL_ASSIGN(statements, exec::statements_of_json(json));
+  const bool refers = exec::has_references(statements);
+  const Status sent = send(call, request_of(RequestKind::kTransaction, std::move(statements)));
+  return !sent && refers ? exec::explain_refused_references(sent.error()) : sent;
 }
 
 // hql_fence(key, token) -> 1
-void fn_fence(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_fence", count, values);
-    HQL_ASSIGN(key, arguments.text(0, "key"));
-    HQL_ASSIGN(token, arguments.integer(1, "token", 1, INT64_MAX));
-    HQL_TRY(exec::fence(sqlite3_context_db_handle(context), key, static_cast<std::uint64_t>(token)));
-    sqlite3_result_int(context, 1);
-    return {};
-  });
+Status fn_fence(Invocation& call) {
+  HQL_ASSIGN(key, call.text(0, "key"));
+  HQL_ASSIGN(token, call.integer(1, "token", 1, INT64_MAX));
+  HQL_TRY(exec::fence(call.db(), key, static_cast<std::uint64_t>(token)));
+  return call.give(1);
 }
 
 // hql_drop_database(name) -> 1
-void fn_drop_database(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> Status {
-    const Arguments arguments("hql_drop_database", count, values);
-    HQL_ASSIGN(name, arguments.text(0, "name"));
-    HQL_TRY(check_launcher_lock(sqlite3_context_db_handle(context)));
-    const auto timeout = defaults_of(sqlite3_context_db_handle(context)).timeout_ms;
-    HQL_TRY(
-        call(sqlite3_context_db_handle(context), {.op = rpc::Op::kDrop, .text = name, .timeout_ms = timeout}, timeout));
-    close_query_connections();
-    sqlite3_result_int(context, 1);
-    return {};
-  });
+Status fn_drop_database(Invocation& call) {
+  HQL_ASSIGN(name, call.text(0, "name"));
+  HQL_TRY(call.target().check_launcher_lock(call.target().timeout_ms));
+  HQL_TRY(call.target().ask({.op = rpc::Op::kDrop, .text = name, .timeout_ms = call.target().timeout_ms}));
+  close_query_connections();
+  return call.give(1);
 }
 
 constexpr SqlFunction kFunctions[] = {
-    {"hql_execute", -1, kActs, fn_execute},
-    {"hql_execute_opts", -1, kActs, fn_execute_opts},
-    {"hql_execute_returning", -1, kActs, fn_execute_returning},
-    {"hql_submit", -1, kActs, fn_submit},
-    {"hql_collect", -1, kActs, fn_collect},
-    {"hql_batch", 1, kActs, fn_batch},
-    {"hql_txn", 1, kActs, fn_txn},
-    {"hql_fence", 2, kActs, fn_fence},
-    {"hql_drop_database", 1, kActs, fn_drop_database},
+    {"hql_execute", kActs, fn_execute, 1, -1, "sql[, parameter ...]"},
+    {"hql_execute_opts", kActs, fn_execute_opts, 2, -1, "json, sql[, parameter ...]"},
+    {"hql_execute_returning", kActs, fn_execute_returning, 1, -1, "sql[, parameter ...]"},
+    {"hql_submit", kActs, fn_submit, 1, -1, "sql[, parameter ...]"},
+    {"hql_collect", kActs, fn_collect, 1, 2, "ticket[, ms]"},
+    {"hql_batch", kActs, fn_batch, 1},
+    {"hql_txn", kActs, fn_txn, 1},
+    {"hql_fence", kActs, fn_fence, 2},
+    {"hql_drop_database", kActs, fn_drop_database, 1},
 };
 
 }  // namespace

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <array>
 
+#include "base/error_facts.h"
 #include "base/os/posix_env.h"
 #include "net/local/local_wire.h"
 #include "net/local/request_stream.h"
@@ -11,7 +12,7 @@
 namespace net {
 namespace {
 
-constexpr base::Micros kMeanwhileEvery = 50 * base::kMillisecond;
+constexpr base::Micros kGiveUpEvery = 50 * base::kMillisecond;
 
 using base::now;
 
@@ -20,7 +21,9 @@ constexpr base::Micros kWholeReply = 10 * base::kSecond;
 
 constexpr std::size_t kRefusalMax = 4096;  // bytes; the text of too_large()
 
-base::Error timed_out() { return base::make_error(base::Code::kTimeout, "the node did not answer in time"); }
+base::Error timed_out() {
+  return with_facts(base::make_error(base::Code::kTimeout, "the node did not answer in time"), {.unanswered = true});
+}
 
 base::Error closed_by_node(const std::string& name) {
   return base::make_error(base::Code::kNotStarted, name + ": the node closed the connection");
@@ -95,34 +98,20 @@ base::Error LocalClient::refusal_or(std::uint64_t id, base::Error error) {
 }
 
 // Returns when a reply has begun to arrive, or at the deadline.
-base::Status LocalClient::await_reply(base::Micros deadline, const Meanwhile& meanwhile,
-                                      const std::function<bool()>& give_up) {
-  while (socket_->wait(std::min(deadline, now() + kMeanwhileEvery)) == ClientSocket::Io::kLate && now() < deadline) {
-    if (give_up && give_up()) return base::make_error(base::Code::kInterrupted, "the request was given up");
-    const base::Bytes more = meanwhile ? meanwhile() : base::Bytes();
-    if (!more.empty()) HQL_TRY(send_request(next_id_++, more, deadline));
-  }
+base::Status LocalClient::await_reply(base::Micros deadline, const std::function<bool()>& give_up) {
+  while (socket_->wait(std::min(deadline, now() + kGiveUpEvery)) == ClientSocket::Io::kLate && now() < deadline)
+    if (give_up()) return base::make_error(base::Code::kInterrupted, "the request was given up");
   return base::ok();
 }
 
 base::Result<base::Bytes> LocalClient::call(base::ByteView request, std::int64_t timeout_ms,
-                                            const Meanwhile& meanwhile) {
-  return exchange(request, timeout_ms, meanwhile, {});
-}
-
-base::Result<base::Bytes> LocalClient::call_unless(const std::function<bool()>& give_up, base::ByteView request,
-                                                   std::int64_t timeout_ms) {
-  return exchange(request, timeout_ms, {}, give_up);
-}
-
-base::Result<base::Bytes> LocalClient::exchange(base::ByteView request, std::int64_t timeout_ms,
-                                                const Meanwhile& meanwhile, const std::function<bool()>& give_up) {
+                                            const std::function<bool()>& give_up) {
   if (request.size() > kLocalRequestMax) return too_large(request.size());
   const base::Micros deadline = now() + timeout_ms * base::kMillisecond;
   if (!connected()) HQL_TRY(open_socket(deadline));
   const std::uint64_t id = next_id_++;
   auto sent = send_request(id, request, deadline);
-  if (sent && (meanwhile || give_up)) sent = await_reply(deadline, meanwhile, give_up);
+  if (sent && give_up) sent = await_reply(deadline, give_up);
   if (!sent) {
     close_socket();
     return sent.error();
@@ -172,7 +161,7 @@ std::optional<base::Result<base::Bytes>> LocalClient::take(std::uint64_t id, std
                               name_ + ": the node has the request, but closed the connection");
     if (socket_->wait(deadline) == ClientSocket::Io::kLate) return std::nullopt;
     base::Bytes payload;
-    const auto header = read_any(payload, now() + kWholeReply);
+    const auto header = read_any(payload, std::max(deadline, now() + kWholeReply));
     if (!header) continue;  // the connection is closed
     arrived_.emplace(header->id, result_of(*header, std::move(payload)));
   }
@@ -187,7 +176,7 @@ base::Result<LocalHeader> LocalClient::read_any(base::Bytes& payload, base::Micr
   if (auto read = read_all(bytes, deadline); !read) return fail(read.error());
   auto header = decode_local_header(bytes);
   if (!header) return fail(header.error());
-  const bool asked = header->id > 0 && header->id < next_id_;  // by this call, or earlier for `meanwhile`
+  const bool asked = header->id > 0 && header->id < next_id_;  // by this call, or an earlier one
   if (!asked || header->kind == LocalKind::kRequest || header->size > kLocalReplyMax)
     return fail(base::make_error(base::Code::kProtocol, "malformed reply on the local socket"));
   payload.resize(header->size);

@@ -37,20 +37,16 @@ class LocalClient {
   //
   // After kTimeout, kUnknownOutcome or kProtocol the next call connects again.
   //
-  // `meanwhile` is called some 20 times a second while the reply is awaited. Bytes
-  // that it returns are sent as another request, whose reply nobody gets.
-  using Meanwhile = std::function<base::Bytes()>;
-  base::Result<base::Bytes> call(base::ByteView request, std::int64_t timeout_ms, const Meanwhile& meanwhile = {});
-  // As call(), but asks `give_up` in the place of `meanwhile`, if there is one. True closes the connection, and the error is kInterrupted.
-  base::Result<base::Bytes> call_unless(const std::function<bool()>& give_up, base::ByteView request,
-                                        std::int64_t timeout_ms);
+  // `give_up` is asked some 20 times a second while the reply is awaited. True closes the connection, and the error is kInterrupted.
+  base::Result<base::Bytes> call(base::ByteView request, std::int64_t timeout_ms,
+                                 const std::function<bool()>& give_up = {});
   // Sends a request whose reply nobody wants. Errors as for call(): then the server did not get it.
   base::Status tell(base::ByteView request, std::int64_t timeout_ms);
   // The same on a new connection, with the descriptor `fd` (LocalServer::take_descriptor()).
   base::Status tell_with(int fd, base::ByteView request, std::int64_t timeout_ms);
   // For a client that only tells: drops the replies that have arrived. connected() then knows whether the server has closed.
   void discard_replies();
-  // Several requests at once. send() does not wait for the reply, but returns the number for take(). call() must not be used on this client.
+  // Several requests at once. send() does not wait for the reply, but returns the number for take(). No call() may come between them.
   // Errors: as for call(), then the server did not get it. It does not connect again.
   base::Result<std::uint64_t> send(base::ByteView request, std::int64_t timeout_ms);
   // The reply to that request, once, or its error. Empty: it did not come within `timeout_ms`, and still can.
@@ -59,7 +55,6 @@ class LocalClient {
   [[nodiscard]] bool connected() const { return socket_ != nullptr; }
   // Also looks whether the other side has closed the connection in the meantime.
   [[nodiscard]] bool alive();
-  [[nodiscard]] const std::string& name() const { return name_; }
 
  private:
   base::Status open_socket(base::Micros deadline);
@@ -68,9 +63,7 @@ class LocalClient {
   base::Status read_all(base::MutableByteView out, base::Micros deadline);
   base::Status send_request(std::uint64_t id, base::ByteView request, base::Micros deadline);
   base::Error refusal_or(std::uint64_t id, base::Error error);
-  base::Status await_reply(base::Micros deadline, const Meanwhile& meanwhile, const std::function<bool()>& give_up);
-  base::Result<base::Bytes> exchange(base::ByteView request, std::int64_t timeout_ms, const Meanwhile& meanwhile,
-                                     const std::function<bool()>& give_up);
+  base::Status await_reply(base::Micros deadline, const std::function<bool()>& give_up);
   base::Result<base::Bytes> read_reply(std::uint64_t id, base::Micros deadline);
   // The next reply of any request.
   base::Result<LocalHeader> read_any(base::Bytes& payload, base::Micros deadline);

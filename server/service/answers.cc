@@ -6,36 +6,26 @@
 #include <string_view>
 #include <utility>
 
-#include "base/os/posix_env.h"
 #include "cache/answers.h"
+#include "client/client.h"
 #include "exec/joining.h"
-#include "server/service/ask.h"
 
 namespace server {
 namespace {
 
-constexpr std::string_view kOfCall = " call ";  // behind the number of the database; then come the seconds
-constexpr base::Micros kLonger = 30 * base::kSecond;
-
+// Behind the number of the database. A client gives such a key to every write, so its answer is not kept for an hour.
 bool is_of_call(const std::string& key) {
   const std::size_t at = key.find(' ');
-  return at != std::string::npos && key.compare(at, kOfCall.size(), kOfCall) == 0;
+  return at != std::string::npos && key.compare(at + 1, rpc::kClientsKey.size(), rpc::kClientsKey) == 0;
 }
 
 base::Micros time_of(const std::string& key) {
   if (!is_of_call(key)) return kAnswerTime;
-  const long long seconds = std::strtoll(key.c_str() + key.find(' ') + kOfCall.size(), nullptr, 10);
+  const long long seconds = std::strtoll(key.c_str() + key.find(' ') + 1 + rpc::kClientsKey.size(), nullptr, 10);
   return std::clamp<base::Micros>(seconds, 1, kAnswerTime / base::kSecond) * base::kSecond;
 }
 
 }  // namespace
-
-std::string key_of_call(std::uint32_t timeout_ms) {
-  const base::Micros kept = base::Micros{timeout_ms} * base::kMillisecond + kLonger;
-  base::Env& env = base::posix_env();
-  return std::string(kOfCall.substr(1)) + std::to_string(kept / base::kSecond) + " " + base::hex16(env.random()) +
-         base::hex16(env.random());
-}
 
 std::optional<base::Bytes> find_answer(node::Node& node, const std::string& key) {
   const cache::SharedEntry entry = node.shared()->table().find({cache::kAnswers, key});
@@ -45,7 +35,8 @@ std::optional<base::Bytes> find_answer(node::Node& node, const std::string& key)
 
 std::optional<base::Bytes> find_answer(const std::string& data_dir, const std::string& key) {
   constexpr std::uint32_t kQuickMs = 5'000;
-  const auto reply = ask(data_dir, {.op = rpc::Op::kCacheGet, .text = cache::kAnswers, .key = key}, kQuickMs);
+  const auto reply =
+      client::SocketClient(data_dir).ask({.op = rpc::Op::kCacheGet, .text = cache::kAnswers, .key = key}, kQuickMs);
   const auto found = reply ? rpc::decode_found(*reply) : base::Result<rpc::Found>(reply.error());
   if (!found) return base::Bytes();  // not known: no answer of ours is so short, and the request is refused
   const auto* const blob = std::get_if<base::Blob>(&found->value);

@@ -15,11 +15,6 @@ namespace server {
 inline constexpr base::Micros kAnswerTime = base::Micros{3600} * base::kSecond;
 inline constexpr std::uint64_t kAnswersBytesMax = std::uint64_t{256} << 20;  // of all; more keys are refused
 
-// The key of one call, which is repeated only while the call lasts. Its answer is kept for so long and a little longer, not for an hour, because a
-// process without a node gives one to every write (ext/remote.h). `timeout_ms` is at most kCallMs.
-inline constexpr std::uint32_t kCallMs = 1'800'000;
-std::string key_of_call(std::uint32_t timeout_ms);
-
 // The answer that was kept under `key`, or nothing. Call it inside the write transaction that would apply the request: nobody else can apply it then.
 std::optional<base::Bytes> find_answer(node::Node& node, const std::string& key);
 // The same in a process that is attached to the node of this data directory.

@@ -153,6 +153,8 @@ void AttachedWriters::ask_lock(std::uint64_t line, const rpc::Call& call, vfs::L
     return loop_.post_at(node_.now() + request.patience, [refused, why = found.error()] { refused(why); });
   }
   const WriterPtr& writer = *found;
+  CHECK(!writer->gone);
+  CHECK(!writer->committing);
   writer->state = Writer::State::kAsking;
   if (const auto since = waits_since_.extract(line)) request.since = since.mapped();
   if (request.since == 0) request.since = node_.now();
@@ -224,6 +226,8 @@ void AttachedWriters::join(const WriterPtr& writer, const rpc::Call& call, const
     on_loop([this, writer, done, commit = std::move(commit)] {
       if (stopped_) return;
       static_cast<void>(HQL_FAULT_POINT("attached.outcome"));
+      CHECK(writer->committing);
+      CHECK(writer->state == Writer::State::kLocked);
       writer->committing = false;
       if (commit.outcome.kind == vfs::OutcomeKind::kCommitted) writer->chain.reset();
       if (writer->gone) return release(*writer);

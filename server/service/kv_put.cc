@@ -60,6 +60,21 @@ void go_on(const std::shared_ptr<Steps>& all) {
   } while (all->one_is_through.exchange(true));
 }
 
+rpc::KvRows rows_of(node::Node& node, const kv::Outcome& outcome) {
+  const std::int64_t now = static_cast<std::int64_t>(node.key_values().milliseconds());
+  rpc::KvRows rows;
+  rows.more = outcome.more;
+  for (const kv::SharedEntry& entry : outcome.rows) {
+    rpc::KvRow& row = rows.rows.emplace_back();
+    row.key = entry->key;
+    row.value = entry->value;
+    row.copies = entry->copies;
+    if (entry->expires_ms != 0)
+      row.expires_in_ms = std::max<std::int64_t>(0, static_cast<std::int64_t>(entry->expires_ms) - now);
+  }
+  return rows;
+}
+
 }  // namespace
 
 void kv_put(node::KeyValues& store, const std::string& key, rpc::KvRequest request, kv::Finish finish) {
@@ -75,21 +90,6 @@ void kv_put(node::KeyValues& store, const std::string& key, rpc::KvRequest reque
   all->needed = all->steps.size();
   for (const std::string& version : *request.replaces) all->steps.push_back({siblings + version, {}});
   go_on(all);
-}
-
-rpc::KvRows rows_of(node::Node& node, const kv::Outcome& outcome) {
-  const std::int64_t now = static_cast<std::int64_t>(node.key_values().milliseconds());
-  rpc::KvRows rows;
-  rows.more = outcome.more;
-  for (const kv::SharedEntry& entry : outcome.rows) {
-    rpc::KvRow& row = rows.rows.emplace_back();
-    row.key = entry->key;
-    row.value = entry->value;
-    row.copies = entry->copies;
-    if (entry->expires_ms != 0)
-      row.expires_in_ms = std::max<std::int64_t>(0, static_cast<std::int64_t>(entry->expires_ms) - now);
-  }
-  return rows;
 }
 
 void serve_kv(node::Node& node, rpc::Call call, Answered done) {

@@ -12,7 +12,6 @@ namespace server {
 // `finish` as in node/key_values.h. With `replaces` the value becomes a sibling of those that stay, and is what hql_kv_get() gives.
 void kv_put(node::KeyValues& store, const std::string& key, rpc::KvRequest request, kv::Finish finish);
 
-rpc::KvRows rows_of(node::Node& node, const kv::Outcome& outcome);
 // The operations kKvPut, kKvGet and kKvScan, for other processes.
 void serve_kv(node::Node& node, rpc::Call call, Answered done);
 

@@ -170,6 +170,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
   std::atomic<std::size_t> pending_{0};
   Micros heard_at_ = base::posix_env().now();  // when the last request was whole
   bool keeps_ = false;                         // it has asked for a lock or a topic
+  bool reports_index_ = false;                 // every reply ends with the index that this node has decided
   bool ended_ = false;
 };
 
@@ -193,9 +194,13 @@ void RemoteCaller::receive(std::string_view bytes) {
 void RemoteCaller::take(const Next& next) {
   ++pending_;
   // The node may answer after the client has gone, and from another lane.
-  const Done done = [weak = weak_from_this(), id = next.id](Result<Bytes> result) {
+  const Done done = [weak = weak_from_this(), id = next.id, with_index = reports_index_](Result<Bytes> result) {
     const auto self = weak.lock();
     if (!self) return;
+    if (result && with_index) {
+      const Bytes index = rpc::encode_number(self->service_.node.decided().value);
+      result->insert(result->end(), index.begin(), index.end());
+    }
     self->send(id, std::move(result));
     --self->pending_;
   };
@@ -206,6 +211,13 @@ void RemoteCaller::take(const Next& next) {
         base::make_error(Code::kRefused, "the operation \"" + name +
                                              "\" needs the files of the node, so only processes of its own host "
                                              "may ask for it; nothing was done"));
+  if (call->op == rpc::Op::kReportIndex) {
+    reports_index_ = true;
+    base::Writer out;
+    out.u64(service_.node.boot_nonce() | 1);
+    out.u64(service_.node.status().cluster_id);
+    return done(out.take());
+  }
   if (call->op == rpc::Op::kQuery) return query(std::move(*call), done);
   keeps_ = keeps_ || call->op == rpc::Op::kLock || call->op == rpc::Op::kListen;
   serve(service_, asker_, next.bytes, done);

@@ -8,8 +8,7 @@
 
 #include "base/fault.h"
 #include "base/text/json.h"
-#include "client/rpc/find_database.h"
-#include "client/rpc/wait_readable.h"
+#include "client/rpc/queries.h"
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
@@ -164,7 +163,7 @@ void freshen(node::Node& node, std::uint64_t asker, const rpc::Call& call, base:
   std::optional<rpc::Call> read;
   if (!call.request.empty()) {
     auto decoded = rpc::decode_call(call.request);
-    if (!decoded || !rpc::reads_shared_state(decoded->op))
+    if (!decoded || rpc::operation(decoded->op).effect != rpc::Effect::kReadsCaches)
       return done(base::make_error(base::Code::kProtocol, "only a read of caches or counters can have a read level"));
     read = std::move(*decoded);
   }
@@ -208,6 +207,59 @@ Answered with_fault_points(rpc::Op op, Answered done) {
   };
 }
 
+void serve_node(const Service& service, std::uint64_t asker, rpc::Call call, Answered done) {
+  node::Node& node = service.node;
+  const base::Micros deadline = deadline_in(node, call.timeout_ms);
+  switch (call.op) {
+    case rpc::Op::kStatus:
+      return done(text_bytes(status_json(service)));
+    case rpc::Op::kDatabases:
+      return done(text_bytes(databases_json(node, base::DatabaseId(call.number))));
+    case rpc::Op::kExecute:
+      return execute(service, asker, std::move(call), deadline, std::move(done));
+    case rpc::Op::kWaitHealthy:
+      return node.wait_healthy(deadline, plain(std::move(done)));
+    case rpc::Op::kTransfer:
+      return node.transfer_leader(base::NodeId(call.number), deadline, numbered<base::NodeId>(std::move(done)));
+    case rpc::Op::kDrop:
+      return drop_database(node, call.text, deadline, plain(std::move(done)));
+    case rpc::Op::kFindDatabase:
+      return node.find_database(
+          call.text, call.number == 1 ? vfs::Purpose::kImport : vfs::Purpose::kUse, deadline,
+          [done = std::move(done)](const vfs::Presence& presence) { done(rpc::reply_of(presence)); });
+    case rpc::Op::kBarrier:
+      return node.barrier(deadline, numbered<base::Index>(std::move(done)));
+    case rpc::Op::kWaitIndex:
+      return node.wait_applied(base::Index(call.number), deadline, plain(std::move(done)));
+    case rpc::Op::kWaitReadable:
+      return wait_readable(node, call, deadline, done);
+    case rpc::Op::kFreshen:
+      return freshen(node, asker, call, deadline, std::move(done));
+    case rpc::Op::kSnapshot:
+      return node.snapshot(numbered<base::Index>(std::move(done)));
+    case rpc::Op::kCompact:
+      return compact(service, call.number, std::move(done));
+    case rpc::Op::kBootstrap:
+      return node.force_bootstrap(force_of(call.number), [done = std::move(done)](const Result<std::string>& plan) {
+        if (!plan) return done(plan.error());
+        done(text_bytes(*plan));
+      });
+    case rpc::Op::kMember: {
+      auto order = node::decode_member_order(call.request);
+      if (!order) return done(order.error());
+      return order_member(node, *order, deadline, plain(std::move(done)));
+    }
+    case rpc::Op::kRaft:
+      return done(text_bytes(raft_json(node.raft_status())));
+    case rpc::Op::kConfig:
+      return done(text_bytes(config_json(node.config())));
+    case rpc::Op::kEvents:
+      return done(text_bytes(events_json(node.events(call.number))));
+    default:
+      CHECK(false);  // a row of client/rpc/operations.h has no case here
+  }
+}
+
 }  // namespace
 
 base::Micros deadline_in(node::Node& node, std::uint32_t time_ms) {
@@ -222,113 +274,25 @@ std::function<void(base::Status)> plain(Answered done) {
 }
 
 void serve(const Service& service, std::uint64_t asker, base::ByteView request, Answered done) {
-  node::Node& node = service.node;
   auto call = rpc::decode_call(request);
   if (!call) return done(call.error());
-  const base::Micros deadline = deadline_in(node, call->timeout_ms);
+  const rpc::Operation& operation = rpc::operation(call->op);
+  if (operation.callers == rpc::Callers::kOtherHosts)  // server/service/remote_service.cc answers those
+    return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));
   done = with_fault_points(call->op, std::move(done));
-  switch (call->op) {
-    case rpc::Op::kStatus:
-      return done(text_bytes(status_json(service)));
-    case rpc::Op::kDatabases:
-      return done(text_bytes(databases_json(node, base::DatabaseId(call->number))));
-    case rpc::Op::kExecute:
-      return execute(service, asker, std::move(*call), deadline, std::move(done));
-    case rpc::Op::kWaitHealthy:
-      return node.wait_healthy(deadline, plain(std::move(done)));
-    case rpc::Op::kTransfer:
-      return node.transfer_leader(base::NodeId(call->number), deadline, numbered<base::NodeId>(std::move(done)));
-    case rpc::Op::kDrop:
-      return drop_database(node, call->text, deadline, plain(std::move(done)));
-    case rpc::Op::kFindDatabase:
-      return node.find_database(
-          call->text, call->number == 1 ? vfs::Purpose::kImport : vfs::Purpose::kUse, deadline,
-          [done = std::move(done)](const vfs::Presence& presence) { done(rpc::reply_of(presence)); });
-    case rpc::Op::kBarrier:
-      return node.barrier(deadline, numbered<base::Index>(std::move(done)));
-    case rpc::Op::kWaitIndex:
-      return node.wait_applied(base::Index(call->number), deadline, plain(std::move(done)));
-    case rpc::Op::kWaitReadable:
-      return wait_readable(node, *call, deadline, done);
-    case rpc::Op::kFreshen:
-      return freshen(node, asker, *call, deadline, std::move(done));
-    case rpc::Op::kSnapshot:
-      return node.snapshot(numbered<base::Index>(std::move(done)));
-    case rpc::Op::kCompact:
-      return compact(service, call->number, std::move(done));
-    case rpc::Op::kBootstrap:
-      return node.force_bootstrap(force_of(call->number), [done = std::move(done)](const Result<std::string>& plan) {
-        if (!plan) return done(plan.error());
-        done(text_bytes(*plan));
-      });
-    case rpc::Op::kMember: {
-      auto order = node::decode_member_order(call->request);
-      if (!order) return done(order.error());
-      return order_member(node, *order, deadline, plain(std::move(done)));
-    }
-    case rpc::Op::kRaft:
-      return done(text_bytes(raft_json(node.raft_status())));
-    case rpc::Op::kConfig:
-      return done(text_bytes(config_json(node.config())));
-    case rpc::Op::kEvents:
-      return done(text_bytes(events_json(node.events(call->number))));
-    case rpc::Op::kApply:
-    case rpc::Op::kReserveCommand:
-    case rpc::Op::kApplyReserved:
-    case rpc::Op::kFindCommand:
-    case rpc::Op::kCacheGet:
-    case rpc::Op::kCacheTtl:
-    case rpc::Op::kCounterGet:
-    case rpc::Op::kLock:
-    case rpc::Op::kLockCheck:
-    case rpc::Op::kListen:
-    case rpc::Op::kUnlisten:
-    case rpc::Op::kPoll:
-    case rpc::Op::kStopWaiting:
-    case rpc::Op::kCaches:
-    case rpc::Op::kEntries:
-    case rpc::Op::kLocks:
-    case rpc::Op::kTopics:
-      return serve_shared(node, asker, *call, std::move(done));
-    case rpc::Op::kKvPut:
-    case rpc::Op::kKvGet:
-    case rpc::Op::kKvScan:
-      return serve_kv(node, std::move(*call), std::move(done));
-    case rpc::Op::kBackup:
-    case rpc::Op::kBackups:
-    case rpc::Op::kBackupRanges:
-    case rpc::Op::kRestore:
-    case rpc::Op::kVerifyBackup:
-    case rpc::Op::kDeleteBackup:
+  switch (operation.handler) {
+    case rpc::Handler::kNode:
+      return serve_node(service, asker, std::move(*call), std::move(done));
+    case rpc::Handler::kShared:
+      return serve_shared(service.node, asker, *call, std::move(done));
+    case rpc::Handler::kKv:
+      return serve_kv(service.node, std::move(*call), std::move(done));
+    case rpc::Handler::kBackups:
       return service.backups.serve(std::move(*call), done);
-    case rpc::Op::kDatabase:
-    case rpc::Op::kCreateDatabase:
-    case rpc::Op::kCheckpoint:
-    case rpc::Op::kTruncateWal:
-    case rpc::Op::kBeginWrite:
-    case rpc::Op::kRenewLease:
-    case rpc::Op::kNewWal:
-    case rpc::Op::kCommit:
-    case rpc::Op::kPart:
-    case rpc::Op::kAbortChain:
-    case rpc::Op::kNewOrigin:
-    case rpc::Op::kEndWrite:
-    case rpc::Op::kExpectWrite:
-    case rpc::Op::kResumeCommit:
-    case rpc::Op::kTakeTurn:
-    case rpc::Op::kTip:
-    case rpc::Op::kAwaitGroup:
-    case rpc::Op::kJoinGroup:
-    case rpc::Op::kFindCommit:
+    case rpc::Handler::kWriters:
       return service.writers.serve(asker, std::move(*call), std::move(done));
-    case rpc::Op::kActivity:
-    case rpc::Op::kSlowLog:
-    case rpc::Op::kCancel:
-    case rpc::Op::kShareActivity:
-    case rpc::Op::kNoteSlow:
+    case rpc::Handler::kActivity:
       return serve_activity(service.activity, asker, *call, done);
-    case rpc::Op::kQuery:
-      return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));
   }
 }
 

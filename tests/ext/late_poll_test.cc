@@ -6,6 +6,7 @@
 
 #include "ext/functions/functions.h"
 #include "ext/runtime.h"
+#include "ext/target.h"
 #include "server/owned_node.h"
 #include "tests/base/temp_dir.h"
 
@@ -27,7 +28,7 @@ std::string value_of(sqlite3* db, const std::string& sql) {
 void let_a_poll_time_out(sqlite3* db) {
   std::promise<void> stands;
   std::promise<void> go_on;
-  target_of(db)->owned->use([&stands, wait = go_on.get_future().share()](node::Node& node) {
+  target_of(db).owned.lock()->use([&stands, wait = go_on.get_future().share()](node::Node& node) {
     node.listen(1, "", [&stands, wait](const base::Status&) {  // the loop's own thread refuses this topic
       stands.set_value();
       wait.wait();
