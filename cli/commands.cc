@@ -137,7 +137,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
        "A script is one transaction, of at most 64 MiB. SQL that only reads runs on this node: it sees every\n"
        "acknowledged write, takes no write lock, and ends at Ctrl-C. SQL that reads only hql_* tables, such as\n"
        "hql_events, needs no quorum. Neither does SQL that calls scalar hql_* functions and writes no table,\n"
-       "unless a function does; each call then commits by itself, and its locks end with the command."},
+       "unless a function does; each call then commits by itself, and its locks end with the command.\n"
+       "Without a quorum such SQL reads what this node has, with a warning."},
       {"shell",
        "-c FILE [--db NAME | NAME] [SQL]",
        "Runs the stock sqlite3 shell on a database of this node: plain SQL and hql_* functions.",

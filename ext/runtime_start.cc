@@ -126,6 +126,7 @@ Result<Target> follow_config_behind(const std::string& data_dir, base::NodeId id
     if (key == "defaults") like_hiqlite = value == "hiqlite";
     if (key == "extensions" && same_user) exec::use_extensions(id, paths_in(value));
   }
+  defaults.quick_ms = std::max(defaults.quick_ms, defaults.timeout_ms);  // it is also the time for the next owner
   g_foreign_keys_everywhere = like_hiqlite && defaults.foreign_keys;
   return defaults;
 }

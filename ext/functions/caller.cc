@@ -63,8 +63,12 @@ client::Reply Caller::read_shared(const rpc::Call& read, std::optional<vfs::Read
   if (!level) level = read_level();
   if (level->is_local()) return node->ask(read);
   rpc::Call fresh_read = rpc::freshen_call(rpc::kNoDatabase, *level, node->timeout_ms);
-  fresh_read.request = rpc::encode(read);
-  return node->ask(std::move(fresh_read));
+  if (rpc::operation(read.op).effect == rpc::Effect::kReadsCaches) fresh_read.request = rpc::encode(read);
+  auto reply = node->ask(fresh_read);
+  if (!reply || !fresh_read.request.empty()) return reply;
+  HQL_ASSIGN(fresh, rpc::decode_fresh(*reply));
+  HQL_TRY(node->ask({rpc::Op::kWaitIndex, "", fresh.decided.value, node->timeout_ms}));
+  return node->ask(read);
 }
 
 // How new the data is that the connection reads next, at least: its snapshot when it has one, else what the node has applied.
@@ -111,6 +115,10 @@ client::Reply Caller::call_as_owner(const rpc::Call& request, std::uint32_t time
   auto reply = client::Exchange(*node, session(), request, timeout_ms).wait([&] { return vfs::was_interrupted(db_); });
   if (!reply) let_go({});
   return reply;
+}
+
+void Caller::keep(const std::string& what) {
+  if (!target()->owned_id) session().held().insert(what);
 }
 
 void Caller::let_go(const std::string& what) {

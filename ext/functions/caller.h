@@ -49,7 +49,7 @@ class Caller {
   void set_read_level(const vfs::ReadLevel& level) { read_level_ = level; }
   // As state(), if that is as fresh as read_level() wants. Null: use read_shared().
   base::Result<cache::State*> fresh_state();
-  // Sends a read of caches or counters, which the node answers at read_level(), or at `level`.
+  // Sends a read of replicated state, which the node answers at read_level(), or at `level`.
   client::Reply read_shared(const rpc::Call& read, std::optional<vfs::ReadLevel> level = {});
   // A look-up found nothing. `seen`: what the node had applied then; {}: ask the node of this process.
   void missed(const std::string& cache, const std::string& key, base::Index seen);
@@ -62,7 +62,9 @@ class Caller {
   client::Reply call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms);
   // The node knows this connection by that session.
   client::Session& session();
-  // The session no longer holds this. Another process's node needs no connection that holds nothing.
+  // A connection to another process's node stays open as long as there is something to keep. let_go() of what is not kept only
+  // closes a connection that is not needed.
+  void keep(const std::string& what);
   void let_go(const std::string& what);
 
  private:

@@ -26,7 +26,7 @@ Status take_lock(Invocation& call, const std::string& key, base::Micros ttl, std
   HQL_ASSIGN(reply, caller.call_as_owner(request, wait_ms + timeout_ms));
   HQL_ASSIGN(token, rpc::decode_value(reply));
   if (!base::is_null(token)) {
-    caller.session().held().insert(kept(token));
+    caller.keep(kept(token));
     return call.give(token);
   }
   caller.let_go({});

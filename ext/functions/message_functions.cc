@@ -20,7 +20,7 @@ Status fn_listen(Invocation& call) {
   HQL_ASSIGN(topic, call.text(0, "topic"));
   Caller& caller = call.caller();
   HQL_TRY(caller.call_as_owner({.op = rpc::Op::kListen, .text = topic}, call.target().quick_ms));
-  caller.session().held().insert(kept(topic));
+  caller.keep(kept(topic));
   return call.give(1);
 }
 

@@ -288,7 +288,7 @@ constexpr SqlFunction kFunctions[] = {
     {"hql_consistency", kActs, fn_consistency, 0, 1, "['local' | 'bounded:<ms>' | 'current' | 'linearizable']"},
     {"hql_snapshot", kActs, fn_snapshot, 0},
     {"hql_compact", kActs, fn_compact, 0, 1, "[keep]"},
-    {"hql_remote", kActs, fn_remote, 1, 2, "'https://host:port,...'[, options]), or hql_remote('unix:<data_dir>'"},
+    {"hql_remote", kActs, fn_remote, 1, 2, "'https://host:port,...' | 'unix:<data_dir>'[, options]"},
 };
 
 }  // namespace

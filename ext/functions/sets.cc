@@ -19,10 +19,18 @@ using base::Json;
 
 constexpr std::uint32_t kSlowMs = 600'000;  // a server far away is asked
 
+std::vector<std::string> columns_in(std::string_view schema) {
+  std::vector<std::string> names;
+  for (std::size_t at = schema.find('('); at != std::string_view::npos; at = schema.find(',', at)) {
+    at = schema.find_first_not_of("(, \"", at);
+    names.emplace_back(schema.substr(at, schema.find_first_of(" \"", at) - at));
+  }
+  return names;
+}
+
 struct Set {
   const char* name;
-  const char* schema;                // the visible columns are the JSON keys; after them come the arguments, HIDDEN
-  std::vector<const char*> columns;  // JSON keys in schema order, without the hidden ones
+  const char* schema;  // the visible columns are the JSON keys; after them come the arguments, HIDDEN
   rpc::Op op;
   // The key of the array in the answer. nullptr: the answer itself
   // is the array, or it is one object, which makes one row.
@@ -31,6 +39,7 @@ struct Set {
   std::uint32_t timeout_ms = 0;                                           // 0: Target::quick_ms
   base::Result<std::string> (*local)(sqlite3*, const Target&) = nullptr;  // answers instead of the node
   const char* missing = nullptr;  // the first argument is a text that must be given; what to say without it
+  std::vector<std::string> columns = columns_in(schema);
 };
 
 // A connection without a file shows filename_db, which is what hql_migrate() changes there.
@@ -46,89 +55,48 @@ const std::vector<Set>& all_sets() {
       {"hql_members",
        "CREATE TABLE x(id INTEGER, incarnation TEXT, role TEXT, raft_addr TEXT, api_addr TEXT, reachable INTEGER, "
        "match_index INTEGER)",
-       {"id", "incarnation", "role", "raft_addr", "api_addr", "reachable", "match_index"},
-       rpc::Op::kStatus,
-       "members"},
+       rpc::Op::kStatus, "members"},
       {"hql_databases",
        "CREATE TABLE x(id INTEGER, name TEXT, path TEXT, applied_index INTEGER, base_index INTEGER, digest TEXT, "
        "page_count INTEGER, state TEXT, writer TEXT, apply_blocked_by TEXT)",
-       {"id", "name", "path", "applied_index", "base_index", "digest", "page_count", "state", "writer",
-        "apply_blocked_by"},
-       rpc::Op::kDatabases,
-       "rows"},
+       rpc::Op::kDatabases, "rows"},
       {"hql_raft",
        "CREATE TABLE x(role TEXT, term INTEGER, leader_id INTEGER, commit_index INTEGER, durable_index INTEGER, "
        "last_index INTEGER, "
        "last_term INTEGER, floor_index INTEGER, configuration_index INTEGER, joint INTEGER, uncommitted_bytes INTEGER, "
        "peers TEXT)",
-       {"role", "term", "leader_id", "commit_index", "durable_index", "last_index", "last_term", "floor_index",
-        "configuration_index", "joint", "uncommitted_bytes", "peers"},
        rpc::Op::kRaft},
-      {"hql_config",
-       "CREATE TABLE x(key TEXT, value TEXT, origin TEXT, description TEXT)",
-       {"key", "value", "origin", "description"},
-       rpc::Op::kConfig},
-      {"hql_events",
-       "CREATE TABLE x(sequence INTEGER, time_ms INTEGER, kind TEXT, text TEXT, since INTEGER HIDDEN)",
-       {"sequence", "time_ms", "kind", "text"},
-       rpc::Op::kEvents,
-       nullptr,
-       1},
+      {"hql_config", "CREATE TABLE x(key TEXT, value TEXT, origin TEXT, description TEXT)", rpc::Op::kConfig},
+      {"hql_events", "CREATE TABLE x(sequence INTEGER, time_ms INTEGER, kind TEXT, text TEXT, since INTEGER HIDDEN)",
+       rpc::Op::kEvents, nullptr, 1},
       {"hql_activity",
        "CREATE TABLE x(id TEXT, node INTEGER, database TEXT, state TEXT, pid INTEGER, program TEXT, user TEXT, "
        "age_ms INTEGER, sql TEXT, blocked_by TEXT)",
-       {"id", "node", "database", "state", "pid", "program", "user", "age_ms", "sql", "blocked_by"},
-       rpc::Op::kActivity,
-       "activity"},
+       rpc::Op::kActivity, "activity"},
       {"hql_slow_log",
        "CREATE TABLE x(time TEXT, node INTEGER, database TEXT, pid INTEGER, program TEXT, user TEXT, total_ms INTEGER, "
        "lock_ms INTEGER, run_ms INTEGER, replication_ms INTEGER, sql TEXT)",
-       {"time", "node", "database", "pid", "program", "user", "total_ms", "lock_ms", "run_ms", "replication_ms", "sql"},
-       rpc::Op::kSlowLog,
-       "slow_log"},
-      {"hql_caches",
-       "CREATE TABLE x(name TEXT, entries INTEGER, bytes INTEGER, hits INTEGER, misses INTEGER)",
-       {"name", "entries", "bytes", "hits", "misses"},
+       rpc::Op::kSlowLog, "slow_log"},
+      {"hql_caches", "CREATE TABLE x(name TEXT, entries INTEGER, bytes INTEGER, hits INTEGER, misses INTEGER)",
        rpc::Op::kCaches},
       {"hql_cache_keys",
        "CREATE TABLE x(key TEXT, expires_in_ms INTEGER, bytes INTEGER, cache TEXT HIDDEN, glob TEXT HIDDEN)",
-       {"key", "expires_in_ms", "bytes"},
-       rpc::Op::kEntries,
-       "rows",
-       2,
-       0,
-       nullptr,
+       rpc::Op::kEntries, "rows", 2, 0, nullptr,
        "hql_cache_keys(cache[, glob]) needs the name of a cache; hql_caches lists them"},
-      {"hql_counters", "CREATE TABLE x(name TEXT, value INTEGER)", {"name", "value"}, rpc::Op::kEntries, "rows"},
-      {"hql_locks",
-       "CREATE TABLE x(key TEXT, token INTEGER, node INTEGER, expires_in_ms INTEGER, waiting INTEGER)",
-       {"key", "token", "node", "expires_in_ms", "waiting"},
+      {"hql_counters", "CREATE TABLE x(name TEXT, value INTEGER)", rpc::Op::kEntries, "rows"},
+      {"hql_locks", "CREATE TABLE x(key TEXT, token INTEGER, node INTEGER, expires_in_ms INTEGER, waiting INTEGER)",
        rpc::Op::kLocks},
       {"hql_backups",
        "CREATE TABLE x(id TEXT, target TEXT, time TEXT, \"index\" INTEGER, node INTEGER, databases INTEGER, bytes "
        "INTEGER, key TEXT, only_target TEXT HIDDEN)",
-       {"id", "target", "time", "index", "node", "databases", "bytes", "key"},
-       rpc::Op::kBackups,
-       nullptr,
-       1,
-       kSlowMs},
+       rpc::Op::kBackups, nullptr, 1, kSlowMs},
       {"hql_backup_ranges",
        "CREATE TABLE x(target TEXT, cluster TEXT, from_time TEXT, to_time TEXT, from_index INTEGER, to_index INTEGER, "
        "only_target TEXT HIDDEN)",
-       {"target", "cluster", "from_time", "to_time", "from_index", "to_index"},
-       rpc::Op::kBackupRanges,
-       nullptr,
-       1,
-       kSlowMs},
-      {"hql_migrations",
-       "CREATE TABLE x(id INTEGER, name TEXT, hash TEXT, applied_at INTEGER)",
-       {"id", "name", "hash", "applied_at"},
-       rpc::Op::kStatus,
-       nullptr,
-       0,
-       0,
-       migrations_of},
-      {"hql_topics", "CREATE TABLE x(topic TEXT, last_number INTEGER)", {"topic", "last_number"}, rpc::Op::kTopics},
+       rpc::Op::kBackupRanges, nullptr, 1, kSlowMs},
+      {"hql_migrations", "CREATE TABLE x(id INTEGER, name TEXT, hash TEXT, applied_at INTEGER)", rpc::Op::kStatus,
+       nullptr, 0, 0, migrations_of},
+      {"hql_topics", "CREATE TABLE x(topic TEXT, last_number INTEGER)", rpc::Op::kTopics},
   };
   return *sets;
 }
@@ -146,7 +114,7 @@ class SetRows final : public TableRows {
   }
 
   void give(sqlite3_context* context, int column) const override {
-    if (const int argument = column - static_cast<int>(set_.columns.size()); argument >= 0) {
+    if (const int argument = column + set_.arguments - static_cast<int>(set_.columns.size()); argument >= 0) {
       if (sqlite3_value* const value = call_.argument(argument)) sqlite3_result_value(context, value);
       return;
     }
@@ -167,7 +135,10 @@ class SetRows final : public TableRows {
   base::Result<std::string> ask(const rpc::Call& request) {
     const auto target = call_.caller->target();
     if (set_.local != nullptr) return set_.local(call_.db, *target);
-    const bool has_level = rpc::operation(request.op).effect == rpc::Effect::kReadsCaches;
+    // On a replicated database, the statement has waited for its read level already.
+    const rpc::Effect effect = rpc::operation(request.op).effect;
+    const bool has_level =
+        effect == rpc::Effect::kReadsCaches || (effect == rpc::Effect::kReads && !vfs::read_level_of(call_.db));
     HQL_ASSIGN(reply, has_level ? call_.caller->read_shared(request) : target->ask(request));
     return std::string(base::text_of(reply));
   }
@@ -216,7 +187,8 @@ base::Status register_sets(Caller& caller) {
   static const auto* const functions = [] {
     auto* const all = new std::vector<TableFunction>;  // never destroyed (R2)
     for (const Set& set : all_sets())
-      all->push_back({set.name, set.schema, static_cast<int>(set.columns.size()), set.arguments, open_set, &set});
+      all->push_back(
+          {set.name, set.schema, static_cast<int>(set.columns.size()) - set.arguments, set.arguments, open_set, &set});
     return all;
   }();
   for (const TableFunction& function : *functions) HQL_TRY(register_table_function(caller, function));

@@ -60,6 +60,10 @@ TEST(Golden, OutcomeCalls_AreVersion1) {
   expect_golden_calls("outcome_calls_v1", rpc::Op::kReserveCommand, rpc::Op::kWaitReadable);
 }
 
+TEST(Golden, LaterCalls_AreVersion1) {
+  expect_golden_calls("later_calls_v1", rpc::Op::kFreshen, rpc::Op::kReportIndex);
+}
+
 // A write that waits for such a call has not begun.
 TEST(Call, ReadWithoutAnAnswer_TimesOut_AWriteIsUnknown) {
   const base::Error lost = base::make_error(base::Code::kUnknownOutcome, "no answer");

@@ -18,39 +18,28 @@ namespace ext {
 using shim_test::World;
 
 // test_notify(topic): as hql_notify() does inside a transaction; outside it returns 'now'.
-inline void test_notify(sqlite3_context* context, int count, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> base::Status {
-    sqlite3* const db = sqlite3_context_db_handle(context);
-    const Arguments arguments("test_notify", count, values);
-    HQL_ASSIGN(topic, arguments.text(0, "topic"));
-    if (!exec::joins(db)) {
-      give_text(context, "now");
-      return {};
-    }
-    return exec::join(db, cache::Notify{topic, std::int64_t{1}});
-  });
+inline void test_notify(sqlite3_context* context, int, sqlite3_value** values) noexcept {
+  sqlite3* const db = sqlite3_context_db_handle(context);
+  if (!exec::joins(db)) return give_text(context, "now");
+  const auto* const topic = reinterpret_cast<const char*>(sqlite3_value_text(values[0]));
+  if (const auto joined = exec::join(db, cache::Notify{topic, std::int64_t{1}}); !joined) fail(context, joined.error());
 }
 
 // test_fence(key, token) -> 1
 inline void test_fence(sqlite3_context* context, int, sqlite3_value** values) noexcept {
-  guarded(context, [&]() -> base::Status {
-    const auto* const key = reinterpret_cast<const char*>(sqlite3_value_text(values[0]));
-    HQL_TRY(exec::fence(sqlite3_context_db_handle(context), key,
-                        static_cast<std::uint64_t>(sqlite3_value_int64(values[1]))));
-    sqlite3_result_int(context, 1);
-    return {};
-  });
+  const auto* const key = reinterpret_cast<const char*>(sqlite3_value_text(values[0]));
+  const auto fenced =
+      exec::fence(sqlite3_context_db_handle(context), key, static_cast<std::uint64_t>(sqlite3_value_int64(values[1])));
+  fenced ? sqlite3_result_int(context, 1) : fail(context, fenced.error());
 }
 
 struct Db : shim_test::Db {
   explicit Db(const std::string& name, int flags = SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI)
       : shim_test::Db(name, flags) {
     EXPECT_TRUE(exec::register_joining(get()));
-    for (const SqlFunction& function :
-         {SqlFunction{"test_notify", 1, kActs, test_notify}, {"test_fence", 2, kActs, test_fence}})
-      EXPECT_EQ(sqlite3_create_function(get(), function.name, function.arguments, function.flags, nullptr,
-                                        function.call, nullptr, nullptr),
-                SQLITE_OK);
+    EXPECT_EQ(sqlite3_create_function(get(), "test_notify", 1, kActs, nullptr, test_notify, nullptr, nullptr),
+              SQLITE_OK);
+    EXPECT_EQ(sqlite3_create_function(get(), "test_fence", 2, kActs, nullptr, test_fence, nullptr, nullptr), SQLITE_OK);
   }
 };
 
