@@ -22,14 +22,14 @@ constexpr long kStatusMs = 1000;
 constexpr std::chrono::milliseconds kLook{300};
 
 Result<Json> ask_json(const node::Config& config, const rpc::Call& call, long timeout_ms) {
-  HQL_ASSIGN(reply, ask(config, call, timeout_ms));
+  HQL_ASSIGN(reply, asker(config, timeout_ms)(call));
   return base::read_json(base::text_of(reply), "the answer of the node");
 }
 
 // A terminal sees meanwhile what the node is doing.
 Result<std::string> ask_and_show(const node::Config& config, const rpc::Call& call) {
-  backup::Workers asker(1);
-  auto reply = asker.run([&] { return ask(config, call, kBackupMs); });
+  backup::Workers worker(1);
+  auto reply = worker.run([&] { return asker(config, kBackupMs)(call); });
   ProgressLine line;
   while (line.is_terminal() && reply.wait_for(kLook) != std::future_status::ready) {
     auto status = ask_json(config, {rpc::Op::kStatus}, kStatusMs);

@@ -20,7 +20,6 @@
 namespace cli {
 namespace {
 
-using base::Bytes;
 using base::Json;
 using base::Result;
 
@@ -28,27 +27,14 @@ constexpr long kDefaultTimeoutMs = 10'000;
 constexpr long kGraceMs = 5'000;
 constexpr int kAskAgainMs = 20;
 
-class Deadline {
- public:
-  explicit Deadline(long timeout_ms) : at_(base::posix_env().now() + timeout_ms * base::kMillisecond) {}
-  [[nodiscard]] long left_ms() const {
-    return std::max<long>(0, static_cast<long>((at_ - base::posix_env().now()) / base::kMillisecond));
-  }
-
- private:
-  base::Micros at_;
-};
+base::Micros deadline_in(long timeout_ms) { return base::now() + timeout_ms * base::kMillisecond; }
 
 std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : base::dump_json(value); }
 
-rpc::AskNode asker(const node::Config& config, long timeout_ms) {
-  return [&config, timeout_ms](const rpc::Call& call) { return ask(config, call, timeout_ms); };
-}
-
 // `serve` may have been started a moment ago, or take the place of another owner meanwhile. So this waits while no node answers.
-rpc::AskNode patient_asker(const node::Config& config, Deadline deadline) {
+rpc::AskNode patient_asker(const node::Config& config, base::Micros deadline) {
   return [&config, deadline](rpc::Call call) {
-    call.timeout_ms = static_cast<std::uint32_t>(deadline.left_ms());
+    call.timeout_ms = client::ms_until(deadline);
     return client::SocketClient({client::Transport::kSocket, config.data_dir, true, kGraceMs * base::kMillisecond})
         .ask(call, call.timeout_ms);
   };
@@ -64,10 +50,10 @@ std::string pending_restore(const Json& backup) {
 using GetStatus = Result<Json> (*)(const rpc::AskNode&);
 
 // Waits until the node is healthy and lets clients in; returns its status.
-Result<Json> wait_healthy(const node::Config& config, const Deadline& deadline, GetStatus get_status) {
+Result<Json> wait_healthy(const node::Config& config, base::Micros deadline, GetStatus get_status) {
   const rpc::AskNode ask_node = patient_asker(config, deadline);
   for (;; ::poll(nullptr, 0, kAskAgainMs)) {
-    const long left_ms = deadline.left_ms();
+    const long left_ms = client::ms_until(deadline);
     if (const auto reply = ask_node({.op = rpc::Op::kWaitHealthy}); !reply) return reply.error();
     HQL_ASSIGN(status, get_status(ask_node));
     const Json backup = status.value("backup", Json());
@@ -96,7 +82,7 @@ std::string not_complete(const Json& status) {
 
 // Waits until every node of the cluster is a voter that is up and
 // has caught up. Then the next one may be restarted or replaced. `wanted`: the word of --wait.
-Result<Json> wait_complete(const node::Config& config, const std::string& wanted, const Deadline& deadline,
+Result<Json> wait_complete(const node::Config& config, const std::string& wanted, base::Micros deadline,
                            GetStatus get_status) {
   for (;;) {
     HQL_ASSIGN(status, wait_healthy(config, deadline, get_status));
@@ -110,7 +96,7 @@ Result<Json> wait_complete(const node::Config& config, const std::string& wanted
             shown(status["quorum"]["voters"]).c_str());
       return status;
     }
-    if (deadline.left_ms() == 0)
+    if (client::ms_until(deadline) == 0)
       return base::make_error(base::Code::kTimeout, "the cluster is not " + wanted + " yet: " + not_complete(status));
     ::poll(nullptr, 0, kAskAgainMs);
   }
@@ -301,11 +287,6 @@ void print_activity(const Result<Json>& all) {
     std::printf("the activity of node %s is not known\n", shown(node).c_str());
 }
 
-Result<Json> activity_of(const rpc::AskNode& ask_node) {
-  HQL_ASSIGN(reply, ask_node({.op = rpc::Op::kActivity}));
-  return base::read_json(base::text_of(reply), "the activity");
-}
-
 // The main loop serves the node's socket, so a stalled node cannot report its state there.
 base::Error with_stall_hint(base::Error error) {
   if (facts_of(error).unanswered)
@@ -315,9 +296,8 @@ base::Error with_stall_hint(base::Error error) {
 
 }  // namespace
 
-Result<Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms) {
-  return client::SocketClient(config.data_dir, kGraceMs * base::kMillisecond)
-      .ask(call, static_cast<std::uint32_t>(timeout_ms));
+rpc::AskNode asker(const node::Config& config, long timeout_ms) {
+  return client::socket_asker(config.data_dir, static_cast<std::uint32_t>(timeout_ms), kGraceMs * base::kMillisecond);
 }
 
 int run_status(const Parsed& parsed) {
@@ -333,16 +313,16 @@ int run_status(const Parsed& parsed) {
     if (wanted != "healthy" && wanted != "complete" && wanted != "redundant")
       return usage_error(*parsed.command,
                          "--wait \"" + wanted + "\": expected \"healthy\", \"complete\" or \"redundant\"");
-    const Deadline deadline(timeout);
+    const base::Micros deadline = deadline_in(timeout);
     reply = wanted == "healthy" ? wait_healthy(*config, deadline, get_status)
                                 : wait_complete(*config, wanted, deadline, get_status);
     if (!reply) return report(with_raft_error(*config, reply.error()));
   }
   const rpc::AskNode ask_node =
-      parsed.has("wait") ? patient_asker(*config, Deadline(timeout)) : asker(*config, timeout);
+      parsed.has("wait") ? patient_asker(*config, deadline_in(timeout)) : asker(*config, timeout);
   // It may wait for a silent node, so --json, which scripts poll, does not ask for it.
   if (parsed.get("field") == "activity")
-    reply = activity_of(ask_node);
+    reply = rpc::ask_for_object(ask_node, {rpc::Op::kActivity});
   else if (!parsed.has("wait"))
     reply = get_status(ask_node);
   if (!reply) return report(with_stall_hint(reply.error()));
@@ -355,7 +335,7 @@ int run_status(const Parsed& parsed) {
     std::printf("%s\n", base::dump_json_indented(status, 2).c_str());
   } else {
     print_status(status);
-    if (!parsed.has("wait")) print_activity(activity_of(ask_node));
+    if (!parsed.has("wait")) print_activity(rpc::ask_for_object(ask_node, {rpc::Op::kActivity}));
   }
   return kOk;
 }
@@ -369,17 +349,17 @@ int run_bootstrap(const Parsed& parsed) {
   if (!config) return report(config.error());
   // Without --yes the node decides: at a first start it begins at once and has nothing to explain.
   const std::uint64_t first_step = parsed.has("yes") ? 0 : 2;
-  const auto plan = ask(*config, {.op = rpc::Op::kBootstrap, .number = first_step}, kDefaultTimeoutMs);
+  const auto plan = asker(*config, kDefaultTimeoutMs)({.op = rpc::Op::kBootstrap, .number = first_step});
   if (!plan) return report(plan.error());
   if (!plan->empty()) {
     std::printf("%s\n", std::string(base::text_of(*plan)).c_str());
     std::fflush(stdout);
     if (!confirmed(parsed)) return kUsage;
-    const auto begun = ask(*config, {.op = rpc::Op::kBootstrap, .number = 1}, kDefaultTimeoutMs);
+    const auto begun = asker(*config, kDefaultTimeoutMs)({.op = rpc::Op::kBootstrap, .number = 1});
     if (!begun) return report(begun.error());
   }
   // The node has begun. It may still not become healthy, when other nodes refuse.
-  const auto healthy = wait_healthy(*config, Deadline(kDefaultTimeoutMs), rpc::brief_status);
+  const auto healthy = wait_healthy(*config, deadline_in(kDefaultTimeoutMs), rpc::brief_status);
   if (!healthy) return report(with_raft_error(*config, healthy.error()));
   std::puts(plan->empty() ? "cluster formed" : "done: this node takes writes");
   return kOk;

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
-#include "client/rpc/call.h"
+#include "client/rpc/queries.h"
 #include "exec/request.h"
 #include "node/config/config.h"
 
@@ -83,9 +83,9 @@ int usage_error(const Command& command, const std::string& text);
 base::Result<node::Config> load_config(const Parsed& parsed);
 // For commands that run the node if nobody else does: a forgotten -c would go unnoticed. Call it after load_config().
 void warn_of_embedded_node(const Parsed& parsed, const node::Config& config);
-// Sends one request to the owner of the data directory. It has `timeout_ms` for it.
+// Sends requests to the owner of the data directory. Each has `timeout_ms`.
 inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
-base::Result<base::Bytes> ask(const node::Config& config, const rpc::Call& call, long timeout_ms);
+rpc::AskNode asker(const node::Config& config, long timeout_ms);
 // A file for SQLite, to be read only (shell.cc).
 std::string read_only_uri(const std::string& path);
 // Runs SQL that is about the node, and returns the JSON of its answer (exec_here.cc).

@@ -169,7 +169,7 @@ base::Result<exec::Answer> forward(const node::Config& config, const std::string
                                    long timeout_ms) {
   const rpc::Call execute =
       client::SocketClient(config.data_dir).execute_call(database, request, static_cast<std::uint32_t>(timeout_ms));
-  HQL_ASSIGN(reply, ask(config, execute, timeout_ms));
+  HQL_ASSIGN(reply, asker(config, timeout_ms)(execute));
   return rpc::answer_in(reply, request);
 }
 

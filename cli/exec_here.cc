@@ -98,12 +98,11 @@ base::Result<std::vector<CompiledRead>> compile_reads(exec::Sandbox& sandbox, co
 
 // Waits for every acknowledged write. A node without a quorum gets little time: its operator wants to see what it has.
 base::Status catch_up(const node::Config& config, const std::string& database, long timeout_ms) {
-  const rpc::AskNode ask_node = [&config](const rpc::Call& call) { return ask(config, call, call.timeout_ms); };
-  HQL_ASSIGN(status, rpc::brief_status(ask_node));
+  HQL_ASSIGN(status, rpc::brief_status(asker(config, timeout_ms)));
   const bool has_quorum = !status["leader_id"].is_null() && status["quorum"]["reachable"] >= status["quorum"]["needed"];
   const auto time_ms = static_cast<std::uint32_t>(has_quorum ? timeout_ms : std::min<long>(timeout_ms, kCatchUpMs));
   const rpc::Op wait = database.empty() ? rpc::Op::kBarrier : rpc::Op::kWaitReadable;
-  HQL_TRY(ask_node({wait, database, rpc::kAcknowledged.value, time_ms}));
+  HQL_TRY(asker(config, time_ms)({wait, database, rpc::kAcknowledged.value, time_ms}));
   return {};
 }
 

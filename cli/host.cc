@@ -70,8 +70,7 @@ base::Error restore_code(const base::Error& error) {
 
 vfs::Presence find_database(const node::Config& config, const std::string& name, vfs::Purpose purpose,
                             long timeout_ms) {
-  const auto ask_node = [&](const rpc::Call& call) { return ask(config, call, timeout_ms); };
-  return rpc::find_database(ask_node, name, purpose, static_cast<std::uint32_t>(timeout_ms));
+  return rpc::find_database(asker(config, timeout_ms), name, purpose, static_cast<std::uint32_t>(timeout_ms));
 }
 
 }  // namespace cli

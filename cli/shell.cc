@@ -33,7 +33,7 @@ std::string dot_quoted(const std::string& text) {
 // Only the node's own user writes to its files. An error: the node does not know yet whether the database exists.
 base::Result<bool> can_write(const node::Config& config, const std::string& name) {
   constexpr long kAnswerMs = 1000;
-  const auto listed = ask(config, {.op = rpc::Op::kDatabase, .text = name}, kAnswerMs);
+  const auto listed = asker(config, kAnswerMs)({.op = rpc::Op::kDatabase, .text = name});
   if (!listed && listed.error().code != base::Code::kNotFound) return false;  // the node does not answer
   const auto exists = find_database(config, name, vfs::Purpose::kUse, config.commit_timeout_ms).exists();
   if (exists) return *exists && base::is_own(config.data_dir);

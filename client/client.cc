@@ -93,6 +93,10 @@ base::Result<SharedConnection> SocketClient::connect(base::Micros deadline) {
   return SharedConnection(std::make_shared<SocketConnection>(std::move(socket)));
 }
 
+rpc::AskNode socket_asker(const std::string& data_dir, std::uint32_t timeout_ms, base::Micros grace) {
+  return [=](const rpc::Call& call) { return SocketClient(data_dir, grace).ask(call, timeout_ms); };
+}
+
 base::Result<SharedConnection> Session::connect(Client& client, base::Micros deadline) {
   if (connection_ != nullptr && connection_->probe()) return connection_;
   disconnect();

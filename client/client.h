@@ -6,6 +6,7 @@
 
 #include "base/mutex.h"
 #include "client/connection.h"
+#include "client/rpc/queries.h"
 
 namespace client {
 
@@ -65,6 +66,9 @@ class SocketClient : public Client {
  protected:
   base::Result<SharedConnection> connect(base::Micros deadline) override;
 };
+
+// Makes each call with a SocketClient of its own.
+rpc::AskNode socket_asker(const std::string& data_dir, std::uint32_t timeout_ms, base::Micros grace = kGrace);
 
 // Calls that share one connection for as long as it lasts: for locks, for topics, and for writes in order. One thread at a time.
 class Session {

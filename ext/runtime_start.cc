@@ -87,9 +87,7 @@ Result<Owned> start_owned(node::Config config) {
 
 // The node that another process runs on a data directory, and the directory's real path. kNotStarted: there is none.
 Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data_dir) {
-  HQL_ASSIGN(reply, client::SocketClient(data_dir).ask({rpc::Op::kStatus}, 0));
-  HQL_ASSIGN(status, base::read_json(base::text_of(reply), data_dir + "/sock"));
-  if (!status.is_object()) return base::make_error(Code::kProtocol, data_dir + "/sock: the answer is no status");
+  HQL_ASSIGN(status, rpc::brief_status(client::socket_asker(data_dir, 0)));
   return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
 }
 

@@ -99,8 +99,7 @@ base::Result<bool> is_of_another_cluster(const std::string& other_dir, const std
   if (std::error_code missing; std::filesystem::equivalent(other_dir, data_dir, missing)) return false;
   const auto identity = read_identity(base::posix_env(), other_dir + "/id");
   if (!identity) return identity.error().code == base::Code::kPermission;
-  HQL_ASSIGN(answer, client::SocketClient(data_dir).ask({rpc::Op::kStatus}, kAnswerMs));
-  HQL_ASSIGN(status, base::read_json(base::text_of(answer), "the status"));
+  HQL_ASSIGN(status, rpc::brief_status(client::socket_asker(data_dir, kAnswerMs)));
   for (const auto& member : status["members"])
     if (member.value("incarnation", "") == base::hex16(identity->incarnation.value)) return false;
   return true;

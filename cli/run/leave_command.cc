@@ -84,10 +84,9 @@ base::Result<std::vector<MappedPath>> files_to_leave(const std::vector<MappedPat
 
 base::Result<std::string> leave(const Parsed& parsed, const std::vector<MappedPath>& paths, Session& session) {
   HQL_ASSIGN(files, files_to_leave(paths, session));
-  const auto ask_node = [&session](const rpc::Call& call) { return ask(session.config, call, call.timeout_ms); };
   for (const MappedPath& mapped : files) {
-    HQL_TRY(rpc::wait_readable(ask_node, {mapped.name}, rpc::kAcknowledged,
-                               static_cast<std::uint32_t>(session.config.commit_timeout_ms)));
+    HQL_TRY(rpc::wait_readable(asker(session.config, session.config.commit_timeout_ms), {mapped.name},
+                               rpc::kAcknowledged, static_cast<std::uint32_t>(session.config.commit_timeout_ms)));
     std::error_code ignored;
     if (mapped.is_member)
       std::filesystem::create_directories(std::filesystem::path(mapped.path).parent_path(), ignored);

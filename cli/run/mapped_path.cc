@@ -81,20 +81,6 @@ bool is_database_file(const std::string& place, const std::string& database) {
   return std::string_view(start.data()) == "SQLite format 3";
 }
 
-base::Status add_listed(const rpc::AskNode& ask, const std::vector<MappedPath>& paths, Names& existing) {
-  std::uint64_t next = 0;
-  do {
-    HQL_ASSIGN(reply, ask({.op = rpc::Op::kDatabases, .number = next}));
-    HQL_ASSIGN(page, base::read_json(base::text_of(reply), "the list of databases"));
-    for (const auto& row : page["rows"])
-      for (const MappedPath& mapped : paths)
-        if (const std::string name = row.value("name", ""); mapped.is_pattern() && pattern_of(mapped).path_of(name))
-          existing.insert(name);
-    next = page.value("next", std::uint64_t{0});
-  } while (next != 0);
-  return {};
-}
-
 base::Result<MappedPath> parse_db(const std::string& value) {
   const std::size_t equals = value.rfind('=');
   const bool is_named = equals != std::string::npos && value.find('/', equals) == std::string::npos;
@@ -251,7 +237,12 @@ base::Result<Names> existing_of(const std::string& data_dir, const std::vector<M
     HQL_ASSIGN(exists, rpc::find_database(ask, mapped.name, purpose, kAnswerMs).exists());
     if (exists) existing.insert(mapped.name);
   }
-  if (paths.back().is_pattern()) HQL_TRY(add_listed(ask, paths, existing));
+  if (!paths.back().is_pattern()) return existing;
+  HQL_ASSIGN(rows, rpc::all_rows(ask, {rpc::Op::kDatabases}));
+  for (const auto& row : rows)
+    for (const MappedPath& mapped : paths)
+      if (const std::string name = row.value("name", ""); mapped.is_pattern() && maps(mapped, name))
+        existing.insert(name);
   return existing;
 }
 

@@ -22,39 +22,28 @@ constexpr std::uint32_t kCommandMs = 10'000;
 
 using Importers = std::map<std::string, std::int64_t>;  // the node, by database
 
-base::Result<base::Json> ask_for_json(const std::string& data_dir, const rpc::Call& call) {
-  HQL_ASSIGN(reply, client::SocketClient(data_dir).ask(call, kCommandMs));
-  return base::read_json(base::text_of(reply), "the answer of the node");
-}
+rpc::AskNode node_in(const std::string& data_dir) { return client::socket_asker(data_dir, kCommandMs); }
 
 base::Status apply_command(const std::string& data_dir, const cache::Command& command) {
-  HQL_TRY(client::SocketClient(data_dir).ask(
-      {.op = rpc::Op::kApply, .timeout_ms = kCommandMs, .request = cache::encode(command)}, kCommandMs));
+  HQL_TRY(node_in(data_dir)({.op = rpc::Op::kApply, .timeout_ms = kCommandMs, .request = cache::encode(command)}));
   return {};
 }
 
 vfs::Presence presence_of(const std::string& data_dir, const std::string& database, vfs::Purpose purpose) {
-  const auto ask_node = [&data_dir](const rpc::Call& call) {
-    return client::SocketClient(data_dir).ask(call, kLookupMs);
-  };
-  return rpc::find_database(ask_node, database, purpose, kLookupMs);
+  return rpc::find_database(client::socket_asker(data_dir, kLookupMs), database, purpose, kLookupMs);
 }
 
 base::Result<Importers> importers_of(const std::string& data_dir, const std::vector<MappedPath>& paths) {
   const std::string prefix = node::kImportingPrefix;
   Importers importers;
-  std::uint64_t next = 0;
-  do {
-    HQL_ASSIGN(page, ask_for_json(data_dir, {.op = rpc::Op::kEntries, .text = '\0' + prefix + "*", .number = next}));
-    for (const auto& row : page["rows"]) {
-      const std::string counter = row.value("name", "");
-      if (!counter.starts_with(prefix)) continue;
-      const std::string database = counter.substr(prefix.size());
-      if (std::any_of(paths.begin(), paths.end(), [&](const MappedPath& mapped) { return maps(mapped, database); }))
-        importers[database] = row.value("value", std::int64_t{0});
-    }
-    next = page.value("next", std::uint64_t{0});
-  } while (next != 0);
+  HQL_ASSIGN(rows, rpc::all_rows(node_in(data_dir), {rpc::Op::kEntries, '\0' + prefix + "*"}));
+  for (const auto& row : rows) {
+    const std::string counter = row.value("name", "");
+    if (!counter.starts_with(prefix)) continue;
+    const std::string database = counter.substr(prefix.size());
+    if (std::any_of(paths.begin(), paths.end(), [&](const MappedPath& mapped) { return maps(mapped, database); }))
+      importers[database] = row.value("value", std::int64_t{0});
+  }
   return importers;
 }
 
@@ -62,7 +51,7 @@ base::Result<Importers> importers_of(const std::string& data_dir, const std::vec
 base::Status settle_imports(const std::string& data_dir, const std::vector<MappedPath>& paths) {
   HQL_ASSIGN(importers, importers_of(data_dir, paths));
   if (importers.empty()) return {};
-  HQL_ASSIGN(status, ask_for_json(data_dir, {rpc::Op::kStatus}));
+  HQL_ASSIGN(status, rpc::brief_status(node_in(data_dir)));
   for (const auto& [database, importer] : importers) {
     if (importer != status.value("node_id", std::int64_t{0})) continue;
     HQL_ASSIGN(exists, presence_of(data_dir, database, vfs::Purpose::kImport).exists());
@@ -75,7 +64,7 @@ base::Status settle_imports(const std::string& data_dir, const std::vector<Mappe
 
 // `hiqlite import` and hql_restore() create their database, and then fill it in one transaction.
 base::Status check_no_first_write(const std::string& data_dir, const std::string& database) {
-  HQL_ASSIGN(all, ask_for_json(data_dir, {rpc::Op::kActivity}));
+  HQL_ASSIGN(all, rpc::ask_for_object(node_in(data_dir), {rpc::Op::kActivity}));
   for (const auto& row : all["activity"]) {
     const auto has = [&row](const char* key, const std::string& value) {
       return row.contains(key) && row[key] == value;
@@ -94,7 +83,7 @@ base::Status check_may_begin_empty(const std::string& data_dir, const MappedPath
         "the database " + mapped.name +
             " does not exist or is empty, and --no-create is given. Import or create it on any node");
   if (base::now() >= rules.others_until) return {};
-  HQL_ASSIGN(status, ask_for_json(data_dir, {rpc::Op::kStatus}));
+  HQL_ASSIGN(status, rpc::brief_status(node_in(data_dir)));
   if (status.value("alone", false)) return {};
   return base::make_error(base::Code::kBusy,
                           "there is no file " + mapped.given + " here; another machine may have one to import");
@@ -115,7 +104,7 @@ base::Status check_start(const std::string& data_dir, const MappedPath& mapped, 
 }  // namespace
 
 base::Status announce_imports(const std::string& data_dir, const Names& databases) {
-  HQL_ASSIGN(status, ask_for_json(data_dir, {rpc::Op::kStatus}));
+  HQL_ASSIGN(status, rpc::brief_status(node_in(data_dir)));
   for (const std::string& database : databases)
     HQL_TRY(apply_command(
         data_dir, cache::CounterSet{node::kImportingPrefix + database, status.value("node_id", std::int64_t{0})}));

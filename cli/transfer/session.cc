@@ -40,11 +40,10 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
   const http::CopyFile spare(config.data_dir);
   Session session{config, {parsed.get("db", config.filename_db)}, {}, spare.path()};
   HQL_TRY(pages::valid_database_name(session.place.database));
-  const auto ask_node = [&config](const rpc::Call& call) { return ask(config, call, call.timeout_ms); };
   const auto timeout_ms = static_cast<std::uint32_t>(config.commit_timeout_ms);
-  if (const auto fresh = parsed.has("local")
-                             ? base::Index()
-                             : rpc::wait_readable(ask_node, {session.place.database}, rpc::kAcknowledged, timeout_ms);
+  if (const auto fresh = parsed.has("local") ? base::Index()
+                                             : rpc::wait_readable(asker(config, timeout_ms), {session.place.database},
+                                                                  rpc::kAcknowledged, timeout_ms);
       !fresh)
     return base::make_error(
         fresh.error().code,

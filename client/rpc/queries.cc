@@ -6,31 +6,32 @@
 #include <utility>
 
 namespace rpc {
-namespace {
 
 using base::Json;
 
 base::Result<Json> ask_for_object(const AskNode& ask, const Call& call) {
   HQL_ASSIGN(reply, ask(call));
-  HQL_ASSIGN(json, base::read_json(base::text_of(reply), "the node's status"));
-  if (!json.is_object()) return base::make_error(base::Code::kProtocol, "the node's status is not a JSON object");
+  HQL_ASSIGN(json, base::read_json(base::text_of(reply), "the node's answer"));
+  if (!json.is_object()) return base::make_error(base::Code::kProtocol, "the node's answer is not a JSON object");
   return std::move(json);
 }
 
-}  // namespace
+base::Result<Json> all_rows(const AskNode& ask, Call call) {
+  Json all = Json::array();
+  do {
+    HQL_ASSIGN(page, ask_for_object(ask, call));
+    for (Json& row : page["rows"]) all.push_back(std::move(row));
+    call.number = page.value("next", std::uint64_t{0});
+  } while (call.number != 0);
+  return all;
+}
 
 base::Result<Json> brief_status(const AskNode& ask) { return ask_for_object(ask, {Op::kStatus}); }
 
 base::Result<Json> full_status(const AskNode& ask) {
   HQL_ASSIGN(status, brief_status(ask));
   if (status.value("database_count", std::size_t{0}) <= status["databases"].size()) return std::move(status);
-  Json all = Json::array();
-  std::uint64_t after = 0;
-  do {
-    HQL_ASSIGN(page, ask_for_object(ask, {.op = Op::kDatabases, .number = after}));
-    for (Json& row : page["rows"]) all.push_back(std::move(row));
-    after = page.value("next", std::uint64_t{0});
-  } while (after != 0);
+  HQL_ASSIGN(all, all_rows(ask, {Op::kDatabases}));
   status["database_count"] = all.size();
   status["databases"] = std::move(all);
   return std::move(status);

@@ -14,9 +14,13 @@ namespace rpc {
 // Sends one request to the node and waits for the reply.
 using AskNode = std::function<base::Result<base::Bytes>(const Call&)>;
 
+// The reply as a JSON object. Errors: those of `ask`, and kProtocol for a reply of another shape.
+base::Result<base::Json> ask_for_object(const AskNode& ask, const Call& call);
+// The rows of all pages of kDatabases or kEntries.
+base::Result<base::Json> all_rows(const AskNode& ask, Call call);
+
 // The brief status lists the first hundred databases and those that have stopped, so it stays cheap for callers that poll.
 // The full one fetches every database, page by page. The node never builds the whole list at once.
-// Both return the errors of `ask`, and kProtocol for a reply of another shape.
 base::Result<base::Json> brief_status(const AskNode& ask);
 // `databases` has every database that exists during the whole call, in the order of their ids.
 base::Result<base::Json> full_status(const AskNode& ask);

@@ -16,14 +16,6 @@ using base::Result;
 using base::Status;
 using base::Value;
 
-// NULL when the command has joined the transaction: it has no answer before the commit.
-Result<Value> apply_or_join(Caller& caller, const cache::Command& command) {
-  if (!exec::joins(caller.db())) return caller.apply(command);
-  HQL_TRY(cache::check(command));
-  HQL_TRY(exec::join(caller.db(), command));
-  return Value();
-}
-
 struct Name {
   std::string cache;
   std::string key;
@@ -70,7 +62,7 @@ Result<Value> put(Caller& caller, cache::Put put) {
     if (overflow.oldest && !caller.wrote_since(overflow.newest))
       return put_in_doubt(caller, std::move(put), overflow.oldest);
   }
-  if (!seen || writes || caller.wrote_since(seen)) return apply_or_join(caller, put);
+  if (!seen || writes || caller.wrote_since(seen)) return caller.apply_or_join(put);
   put.seen = seen;
   return caller.apply(put);
 }
@@ -167,7 +159,7 @@ Status fn_cache_cas(Invocation& call) {
 // hql_cache_del(cache, key) -> 1; 0: there was none
 Status fn_cache_del(Invocation& call) {
   HQL_ASSIGN(name, changed_name_of(call));
-  return call.give_or_fail(apply_or_join(call.caller(), cache::Remove{name.cache, name.key}));
+  return call.give_or_fail(call.caller().apply_or_join(cache::Remove{name.cache, name.key}));
 }
 
 // hql_cache_ttl(cache, key) -> ms left; NULL: it does not expire, or is not there
@@ -182,7 +174,7 @@ Status fn_cache_ttl(Invocation& call) {
 Status fn_cache_expire(Invocation& call) {
   HQL_ASSIGN(name, name_of(call));
   HQL_ASSIGN(ttl, call.time_to_live(2));
-  return call.give_or_fail(apply_or_join(call.caller(), cache::Expire{name.cache, name.key, ttl}));
+  return call.give_or_fail(call.caller().apply_or_join(cache::Expire{name.cache, name.key, ttl}));
 }
 
 // hql_cache_clear([cache]) -> number of entries; without a name those of all caches
@@ -197,14 +189,14 @@ Status fn_cache_clear(Invocation& call) {
     clear.cache = cache;
   }
   call.caller().misses().clear();
-  return call.give_or_fail(apply_or_join(call.caller(), clear));
+  return call.give_or_fail(call.caller().apply_or_join(clear));
 }
 
 // hql_counter_add(name[, n]) -> the new value
 Status fn_counter_add(Invocation& call) {
   HQL_ASSIGN(name, call.text(0, "name"));
   HQL_ASSIGN(amount, call.count() == 2 ? call.integer(1, "n", INT64_MIN, INT64_MAX) : 1);
-  return call.give_or_fail(apply_or_join(call.caller(), cache::CounterAdd{name, amount}));
+  return call.give_or_fail(call.caller().apply_or_join(cache::CounterAdd{name, amount}));
 }
 
 // hql_counter_get(name) -> value; NULL: there is no such counter
@@ -225,13 +217,13 @@ Status fn_counter_get(Invocation& call) {
 Status fn_counter_set(Invocation& call) {
   HQL_ASSIGN(name, call.text(0, "name"));
   HQL_ASSIGN(value, call.integer(1, "n", INT64_MIN, INT64_MAX));
-  return call.give_or_fail(apply_or_join(call.caller(), cache::CounterSet{name, value}));
+  return call.give_or_fail(call.caller().apply_or_join(cache::CounterSet{name, value}));
 }
 
 // hql_counter_del(name) -> 1; 0: there was none
 Status fn_counter_del(Invocation& call) {
   HQL_ASSIGN(name, call.text(0, "name"));
-  return call.give_or_fail(apply_or_join(call.caller(), cache::CounterRemove{name}));
+  return call.give_or_fail(call.caller().apply_or_join(cache::CounterRemove{name}));
 }
 
 // hql_counter_clear([glob]) -> number of counters

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "exec/joining.h"
 #include "ext/runtime.h"
 #include "server/owned_node.h"
 #include "vfs/process/fork.h"
@@ -98,6 +99,13 @@ Result<base::Value> Caller::apply(const cache::Command& command) {
   HQL_ASSIGN(reply,
              node->ask({.op = rpc::Op::kApply, .timeout_ms = node->timeout_ms, .request = cache::encode(command)}));
   return rpc::decode_value(reply);
+}
+
+Result<base::Value> Caller::apply_or_join(const cache::Command& command) {
+  if (!exec::joins(db_)) return apply(command);
+  HQL_TRY(cache::check(command));
+  HQL_TRY(exec::join(db_, command));
+  return base::Value();
 }
 
 client::Session& Caller::session() {

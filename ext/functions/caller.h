@@ -58,6 +58,8 @@ class Caller {
 
   // Runs a command of the shared state at its place in the log.
   base::Result<base::Value> apply(const cache::Command& command);
+  // NULL when the command has joined the transaction: it has no answer before the commit.
+  base::Result<base::Value> apply_or_join(const cache::Command& command);
   // Sends a request for a lock or a topic of this connection. The node ends its wait when the connection is interrupted.
   client::Reply call_as_owner(const rpc::Call& request, std::uint32_t timeout_ms);
   // The node knows this connection by that session.

@@ -43,17 +43,13 @@ Result<std::string> exact_name(const base::Json& row) {
 // Linearizable at every read consistency: a node that lags must not miss a counter.
 Result<Names> list_counters(Caller& caller, const std::string& glob) {
   Names names;
-  rpc::Call request{.op = rpc::Op::kEntries, .text = glob.size() <= server::kGlobSizeMax ? '\0' + glob : ""};
-  while (true) {
-    HQL_ASSIGN(reply, caller.read_shared(request, vfs::kLinearizable));
-    HQL_ASSIGN(page, base::read_json(std::string(base::text_of(reply)), "hql_counters"));
-    for (const base::Json& row : page["rows"]) {
-      HQL_ASSIGN(name, exact_name(row));
-      if (is_selected(glob, name)) names.insert(std::move(name));
-    }
-    request.number = page.value("next", std::uint64_t{0});
-    if (request.number == 0) return names;
+  const auto ask = [&caller](const rpc::Call& call) { return caller.read_shared(call, vfs::kLinearizable); };
+  HQL_ASSIGN(rows, rpc::all_rows(ask, {rpc::Op::kEntries, glob.size() <= server::kGlobSizeMax ? '\0' + glob : ""}));
+  for (const base::Json& row : rows) {
+    HQL_ASSIGN(name, exact_name(row));
+    if (is_selected(glob, name)) names.insert(std::move(name));
   }
+  return names;
 }
 
 Result<Value> remove_at_commit(Caller& caller, const std::string& glob) {

@@ -84,34 +84,20 @@ Result<rpc::KvRequest> options_of(const Invocation& call, int position, std::ini
   return request;
 }
 
-// --- a node of this process --------------------------------------------------------------------------------------------------
+// --- functions ---------------------------------------------------------------------------------------------------------------
 
-// `begin` gives the store a request with the callback. Waits for its answer.
-template <class Begin>
-Result<kv::Outcome> ask_here(server::OwnedNode& owned, Begin begin) {
+Status store_entry(Invocation& call, const std::string& key, rpc::KvRequest request) {
+  const auto owned = call.target().owned.lock();
+  if (owned == nullptr) return call.give_number({.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key});
   const auto future = std::make_shared<base::Future<Result<kv::Outcome>>>();
   const auto finish = [future](Result<kv::Outcome> outcome) { future->set(std::move(outcome)); };
-  if (!owned.use([&](node::Node& node) { begin(node.key_values(), finish); }))
+  if (!owned->use([&](node::Node& node) { server::kv_put(node.key_values(), key, std::move(request), finish); }))
     return base::make_error(Code::kStopped, "the node was stopped; call hql_start() again");
   auto outcome = future->poll();  // without a look at the clock, when the store had it at hand
   if (!outcome) outcome = future->poll_until(base::now() + kv::kRequestTime + client::kGrace);
   if (!outcome) return base::make_error(Code::kUnknownOutcome, "the node did not answer in time");
-  return std::move(*outcome);
+  return *outcome ? call.give(1) : outcome->error();
 }
-
-Status store_entry(Caller& caller, const std::string& key, rpc::KvRequest request) {
-  const auto owned = caller.target()->owned.lock();
-  if (owned == nullptr) {
-    const auto reply = caller.target()->ask({.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key});
-    return reply ? Status() : Status(reply.error());
-  }
-  const auto outcome = ask_here(*owned, [&](node::KeyValues& store, const kv::Finish& finish) {
-    server::kv_put(store, key, std::move(request), finish);
-  });
-  return outcome ? Status() : Status(outcome.error());
-}
-
-// --- functions ---------------------------------------------------------------------------------------------------------------
 
 // hql_kv_put(key, value[, options]) -> 1
 Status fn_kv_put(Invocation& call) {
@@ -122,39 +108,26 @@ Status fn_kv_put(Invocation& call) {
                             "hql_kv_put: the value is NULL, which is what a missing key has; use hql_kv_del()");
   HQL_ASSIGN(request, options_of(call, 2, {"n", "w", "ttl_ms", "replaces"}));
   request.value = std::move(value);
-  HQL_TRY(store_entry(call.caller(), key, std::move(request)));
-  return call.give(1);
+  return store_entry(call, key, std::move(request));
 }
 
 // hql_kv_del(key[, options]) -> 1
 Status fn_kv_del(Invocation& call) {
   HQL_ASSIGN(key, key_of(call));
   HQL_ASSIGN(request, options_of(call, 1, {"n", "w", "replaces"}));
-  HQL_TRY(store_entry(call.caller(), key, std::move(request)));
-  return call.give(1);
+  return store_entry(call, key, std::move(request));
 }
 
 // hql_kv_get(key[, options]) -> value; NULL: there is no such key
 Status fn_kv_get(Invocation& call) {
   HQL_ASSIGN(key, key_of(call));
   HQL_ASSIGN(wanted, options_of(call, 1, {"n", "r"}));
-  const kv::Options& options = wanted.options;
-  Caller& caller = call.caller();
-  const auto owned = caller.target()->owned.lock();
-  if (owned == nullptr) {
-    HQL_ASSIGN(reply, call.target().ask({.op = rpc::Op::kKvGet, .request = rpc::encode(wanted), .key = key}));
-    return call.give_or_fail(rpc::decode_value(reply));
-  }
   std::optional<kv::SharedEntry> here;
-  owned->use([&](node::Node& node) { here = node.key_values().find_here(key, options); });
-  if (!here) {
-    HQL_ASSIGN(outcome, ask_here(*owned, [&](node::KeyValues& store, const kv::Finish& finish) {
-                 store.get(key, options, finish);
-               }));
-    here = outcome.entry;
-  }
-  if (*here != nullptr) return call.give((*here)->value);
-  return {};
+  if (const auto owned = call.caller().target()->owned.lock())
+    owned->use([&](node::Node& node) { here = node.key_values().find_here(key, wanted.options); });
+  if (here) return *here != nullptr ? call.give((*here)->value) : base::ok();
+  HQL_ASSIGN(reply, call.target().ask({.op = rpc::Op::kKvGet, .request = rpc::encode(wanted), .key = key}));
+  return call.give_or_fail(rpc::decode_value(reply));
 }
 
 constexpr SqlFunction kFunctions[] = {

@@ -1,7 +1,6 @@
 // hql_listen, hql_notify and hql_poll (docs/reference/sql.md). A connection hears of the topics that it listens to itself (ext/functions/caller.h).
 #include <algorithm>
 
-#include "exec/joining.h"
 #include "ext/functions/sql_function.h"
 #include "vfs/shim/interrupt.h"
 
@@ -37,14 +36,7 @@ Status fn_unlisten(Invocation& call) {
 Status fn_notify(Invocation& call) {
   HQL_ASSIGN(topic, call.text(0, "topic"));
   HQL_ASSIGN(payload, call.value(1));
-  Caller& caller = call.caller();
-  const cache::Notify notify{std::move(topic), std::move(payload)};
-  if (exec::joins(caller.db())) {
-    HQL_TRY(cache::check(notify));
-    return exec::join(caller.db(), notify);
-  }
-  HQL_ASSIGN(number, caller.apply(notify));
-  return call.give(number);
+  return call.give_or_fail(call.caller().apply_or_join(cache::Notify{std::move(topic), std::move(payload)}));
 }
 
 // hql_poll([ms]) -> JSON; NULL: no message came

@@ -6,9 +6,10 @@ import re
 import sqlite3
 
 from entry_stage import CLI, OVER_HTTP, PREFIX, WRONG_IN_OLD_LAGGING_NODE, Connection, Stage, run_in_turn, start, wait
-from harness import PATIENCE, PATIENCE_MS, free_ports, named, scenes, wait_until
+from harness import PATIENCE, PATIENCE_MS, STEADY, Cluster, free_ports, named, scenes, wait_until
 from harness.hosts import Python
 from harness.http_client import ask
+from harness.links import Links
 from harness.previous_release import previous_build
 from operation_table import BESIDE, CHANGES, COMMAND, FRESH_READS, LISTING, LOCAL, NODE, OPERATIONS, QUERY, SESSION, WITH_FILES, WITHOUT_ROW, WRITE
 
@@ -79,8 +80,7 @@ def run_while_held(stage, cells):
     wait(cells, HOLD_S)
     stage.links.heal()
     stage.catch_up()
-    # Some reads wait only 5 s, and catching up can take longer. Such a read was not stale, and must work now.
-    run_in_turn([cell for cell in cells if cell.failed_with("HQL_TIMEOUT") and cell.kind not in CHANGES])
+    wait(cells)
 
 
 def lagging_node(workspace, **builds):
@@ -98,6 +98,20 @@ def lagging_node(workspace, **builds):
 
 def warned_instead(cell):
     return cell.answer.warned and not cell.answer.error and cell.kind in FRESH_READS and "hql_" in cell.operation.request
+
+
+def exec_on_distant_node(workspace):
+    """With a quorum no warning will do. The node lacks the database at first, then the table, then the row."""
+    cluster = Cluster(workspace, 3, STEADY)
+    links = Links(cluster, delay_s=0.15)
+    cluster.start().wait_healthy()
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    for write, table, rows in (("CREATE TABLE a(x)", "a", 0), ("CREATE TABLE b(x)", "b", 0), ("INSERT INTO b VALUES (1)", "b", 1)):
+        leader.execute(write, db="new.db")
+        read = follower.run("exec", "--db", "new.db", f"SELECT count(*), hql_is_leader() FROM {table}")
+        assert (read.stdout, read.stderr) == (f"{rows}|0\n", "")
+    cluster.kill()
+    links.close()
 
 
 def move_to_lagging_node(workspace, **builds):
@@ -173,9 +187,6 @@ def expect_outcome_after_death(stage, cell, when):
     not_retried = cell.entry == "remote" and (cell.kind == COMMAND or cell.name == "fenced execute")
     if cell.name == "try_lock" and not cell.answer.error:  # the lost attempt may still hold the lock
         stage.expect(cell, f"{when}: expected a token or NULL", cell.has_result() or cell.answer.value == "")
-    elif cell.local and cell.failed_with("HQL_NOT_STARTED: .* no other one answers"):  # these wait only 5 s, and a restart can take longer
-        run_in_turn([cell])
-        expect_result(stage, cell, f"{when}: expected its result from the next owner")
     else:
         expect_outcome(stage, cell, when, ends or cell.name in OWN_TRANSACTIONS, ends or not_retried or cell.name in ("unlock", "lock_renew"))
 
@@ -256,8 +267,8 @@ def node_dies_at_fault_points(workspace, **builds):
 
 
 def has_timeout(cell):
-    """Whether the entry point has a setting that limits this operation."""
-    return cell.entry != "shell" and (cell.entry != "command" or cell.name == "migrate")
+    """Whether the entry point has a setting that limits this operation. A URI and `hiqlite migrate` limit the wait for the write lock."""
+    return cell.entry not in (*WITH_FILES, "shell", "command")
 
 
 def timed_out(cell):
@@ -319,6 +330,6 @@ def beside_previous(part, *conditions):
 
 SCENES = scenes(every_function_has_a_row,
                 slow=(second_database, missing_database, lagging_node, move_to_lagging_node, leader_dies, node_dies_before, node_dies_during,
-                      node_dies_with_unread_calls, node_dies_at_fault_points, no_quorum, read_only_caller),
+                      node_dies_with_unread_calls, node_dies_at_fault_points, no_quorum, read_only_caller, exec_on_distant_node),
                 outside=(*beside_previous("nodes", second_database, lagging_node, move_to_lagging_node, node_dies_during),
                          *beside_previous("clients", second_database)))
