@@ -6,6 +6,6 @@ const globals = require('globals');
 
 export default [
   require('@eslint/js').configs.recommended,
-  { files: ['server/api/dashboard/web/**'], languageOptions: { globals: globals.browser } },
-  { ignores: ['server/api/dashboard/web/**'], languageOptions: { globals: globals.node } },
+  { files: ['server/dashboard/**'], languageOptions: { globals: globals.browser } },
+  { ignores: ['server/dashboard/**'], languageOptions: { globals: globals.node } },
 ];

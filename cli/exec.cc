@@ -63,7 +63,9 @@ exec::Value parameter_of(const std::string& word) {
 // Such a statement is sent as kExecute (exec/request.h). Its
 // outcome is then known even if the leader that ran it has gone.
 bool returns_no_rows(const std::string& sql) {
-  return exec::surely_writes(sql) && ::strcasestr(sql.c_str(), "returning") == nullptr;
+  const exec::Verb verb = exec::verb_of(sql);
+  return verb >= exec::Verb::kChangeRows && verb <= exec::Verb::kDrop &&
+         ::strcasestr(sql.c_str(), "returning") == nullptr;
 }
 
 // Prints the rows of each statement as the sqlite3 shell does in its modes list and csv. Input: the answer to a

@@ -45,7 +45,7 @@ Reply Client::ask(rpc::Call call, std::uint32_t timeout_ms) {
 
 rpc::Call Client::execute_call(std::string database, exec::Request& request, std::uint32_t timeout_ms) const {
   rpc::Call call{.op = rpc::Op::kExecute, .text = std::move(database), .timeout_ms = timeout_ms};
-  const auto reads = [](const exec::Statement& each) { return exec::surely_reads(each.sql, exec::CommitIs::kRead); };
+  const auto reads = [](const exec::Statement& each) { return exec::effect_of(each.sql) == exec::SqlEffect::kReads; };
   // A lock ends with its node. Only a process of the node's host can then find out whether a fenced write came first.
   const bool may_resend = traits_.fails_over && (request.fences.empty() || traits_.transport == Transport::kSocket);
   if (std::all_of(request.statements.begin(), request.statements.end(), reads)) {

@@ -238,11 +238,20 @@ paths:
         - {$ref: '#/components/parameters/level'}
         - {$ref: '#/components/parameters/timeout'}
         - {$ref: '#/components/parameters/db_timeout'}
-        - {name: transaction, in: query, allowEmptyValue: true, schema: {type: string}, description: all statements or none}
-        - {name: associative, in: query, allowEmptyValue: true, schema: {type: string}, description: rows as objects}
-        - {name: qualify_columns, in: query, allowEmptyValue: true, schema: {type: string}, description: columns are named with their tables}
-        - {name: timings, in: query, allowEmptyValue: true, schema: {type: string}, description: with times in seconds}
-        - {name: nohex, in: query, allowEmptyValue: true, schema: {type: string}, description: "the value x'00ff' stays text"}
+        - {$ref: '#/components/parameters/transaction'}
+        - {$ref: '#/components/parameters/associative'}
+        - {$ref: '#/components/parameters/qualify_columns'}
+        - {$ref: '#/components/parameters/timings'}
+        - {$ref: '#/components/parameters/nohex'}
+        - {$ref: '#/components/parameters/q'}
+        - {$ref: '#/components/parameters/freshness'}
+        - {$ref: '#/components/parameters/freshness_strict'}
+        - {$ref: '#/components/parameters/linearizable_timeout'}
+        - {$ref: '#/components/parameters/blob_array'}
+        - {$ref: '#/components/parameters/raft_index'}
+        - {$ref: '#/components/parameters/foreign_keys'}
+        - {$ref: '#/components/parameters/queue'}
+        - {$ref: '#/components/parameters/pretty'}
       requestBody: &statements
         required: true
         content:
@@ -267,6 +276,21 @@ paths:
         - {name: q, in: query, required: true, schema: {type: string}, example: SELECT 1}
         - {$ref: '#/components/parameters/db'}
         - {$ref: '#/components/parameters/level'}
+        - {$ref: '#/components/parameters/timeout'}
+        - {$ref: '#/components/parameters/db_timeout'}
+        - {$ref: '#/components/parameters/transaction'}
+        - {$ref: '#/components/parameters/associative'}
+        - {$ref: '#/components/parameters/qualify_columns'}
+        - {$ref: '#/components/parameters/timings'}
+        - {$ref: '#/components/parameters/nohex'}
+        - {$ref: '#/components/parameters/freshness'}
+        - {$ref: '#/components/parameters/freshness_strict'}
+        - {$ref: '#/components/parameters/linearizable_timeout'}
+        - {$ref: '#/components/parameters/blob_array'}
+        - {$ref: '#/components/parameters/raft_index'}
+        - {$ref: '#/components/parameters/foreign_keys'}
+        - {$ref: '#/components/parameters/queue'}
+        - {$ref: '#/components/parameters/pretty'}
       responses: *results
   /db/request:
     post:
@@ -279,9 +303,17 @@ paths:
       parameters:
         - {$ref: '#/components/parameters/db'}
         - {name: fmt, in: query, schema: {type: string, enum: [binary, delete, sql]}, description: 'sql: as text'}
+        - {name: format, in: query, schema: {type: string, enum: [sql, sqlite]}, description: another name of fmt}
         - {name: tables, in: query, schema: {type: string}, example: 'orders,items', description: 'with fmt=sql: only these'}
-        - {name: vacuum, in: query, allowEmptyValue: true, schema: {type: string}, description: without free pages}
-        - {name: compress, in: query, allowEmptyValue: true, schema: {type: string}, description: by gzip}
+        - {$ref: '#/components/parameters/vacuum'}
+        - {$ref: '#/components/parameters/compress'}
+        - {$ref: '#/components/parameters/table'}
+        - {$ref: '#/components/parameters/level'}
+        - {$ref: '#/components/parameters/freshness'}
+        - {$ref: '#/components/parameters/noleader'}
+        - {$ref: '#/components/parameters/timeout'}
+        - {$ref: '#/components/parameters/linearizable_timeout'}
+        - {$ref: '#/components/parameters/db_timeout'}
       responses:
         '200':
           description: A SQLite file, or SQL text
@@ -298,6 +330,14 @@ paths:
         - {$ref: '#/components/parameters/db'}
         - {name: tables, in: query, allowEmptyValue: true, schema: {type: string}, example: '["product"]', description: 'only these tables of the file; empty: says which there are'}
         - {name: replace, in: query, allowEmptyValue: true, schema: {type: string}, description: the file takes the place of all that the database has}
+        - {$ref: '#/components/parameters/format'}
+        - {$ref: '#/components/parameters/table'}
+        - {$ref: '#/components/parameters/encoding'}
+        - {$ref: '#/components/parameters/foreign_keys'}
+        - {$ref: '#/components/parameters/timings'}
+        - {$ref: '#/components/parameters/raft_index'}
+        - {$ref: '#/components/parameters/timeout'}
+        - {$ref: '#/components/parameters/db_timeout'}
       requestBody: {required: true, content: {application/octet-stream: {schema: {type: string, format: binary}}, text/plain: {schema: {type: string}}}}
       responses: *results
   /boot:
@@ -326,9 +366,11 @@ paths:
         - {name: 'null', in: query, schema: {type: string}, description: a field that means NULL}
         - {name: raw, in: query, allowEmptyValue: true, schema: {type: string}, description: keeps apostrophes; allows text in numeric columns}
         - {name: replace, in: query, allowEmptyValue: true, schema: {type: string}, description: deletes the old rows or the old database}
-        - {name: foreign_keys, in: query, allowEmptyValue: true, schema: {type: string}, description: enforces them}
+        - {$ref: '#/components/parameters/foreign_keys'}
         - {name: preview, in: query, allowEmptyValue: true, schema: {type: string}, description: 'writes nothing; partial: the body is cut off'}
         - {name: progress, in: query, allowEmptyValue: true, schema: {type: string}, description: JSON Lines; the last is the result or an error}
+        - {$ref: '#/components/parameters/tables'}
+        - {$ref: '#/components/parameters/pretty'}
       requestBody:
         required: true
         content:
@@ -356,12 +398,22 @@ paths:
         - {name: separator, in: query, schema: {type: string}, description: of CSV; one character or tab}
         - {name: decimal, in: query, schema: {type: string, enum: ['.', ',']}, description: decimal mark of CSV}
         - {name: bom, in: query, allowEmptyValue: true, schema: {type: string}, description: CSV with a byte order mark}
+        - {$ref: '#/components/parameters/tables'}
+        - {$ref: '#/components/parameters/nohex'}
+        - {$ref: '#/components/parameters/compress'}
+        - {$ref: '#/components/parameters/vacuum'}
+        - {$ref: '#/components/parameters/freshness'}
+        - {$ref: '#/components/parameters/noleader'}
+        - {$ref: '#/components/parameters/timeout'}
+        - {$ref: '#/components/parameters/db_timeout'}
+        - {$ref: '#/components/parameters/pretty'}
       responses:
         '200':
           description: The file
           content:
             text/tab-separated-values: {schema: {type: string}}
             text/csv: {schema: {type: string}}
+            application/gzip: {schema: {type: string, format: binary}}
             application/json: {schema: {type: array, items: {type: object}}}
             application/jsonl: {schema: {type: string}}
             application/sql: {schema: {type: string}}
@@ -376,6 +428,12 @@ paths:
     get: &version
       tags: [libsql]
       summary: 200, this version of Hrana is spoken
+      parameters: &stream
+        - {$ref: '#/components/parameters/timeout'}
+        - {$ref: '#/components/parameters/db'}
+        - {$ref: '#/components/parameters/level'}
+        - {$ref: '#/components/parameters/db_timeout'}
+        - {$ref: '#/components/parameters/freshness'}
       security: []
       responses: {'200': {$ref: '#/components/responses/Text'}, default: {$ref: '#/components/responses/HranaError'}}
   /v3:
@@ -384,11 +442,7 @@ paths:
     post: &pipeline
       tags: [libsql]
       summary: Runs requests on a stream
-      parameters: &stream
-        - {$ref: '#/components/parameters/timeout'}
-        - {$ref: '#/components/parameters/db'}
-        - {$ref: '#/components/parameters/level'}
-        - {$ref: '#/components/parameters/db_timeout'}
+      parameters: *stream
       requestBody: {required: true, content: {application/json: {schema: {$ref: '#/components/schemas/Pipeline'}}}}
       responses:
         '200': {description: A result for each request, content: {application/json: {schema: {$ref: '#/components/schemas/PipelineResults'}}}}
@@ -408,6 +462,32 @@ paths:
       responses:
         '200': {description: One JSON object on each line, content: {application/x-ndjson: {schema: {type: string}}}}
         default: {$ref: '#/components/responses/HranaError'}
+  /v1/execute:
+    post:
+      tags: [libsql]
+      summary: Runs one statement without a stream
+      parameters: *stream
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, required: [stmt], properties: {stmt: {$ref: '#/components/schemas/Statement'}}}}}
+      responses:
+        '200': {description: Its result, content: {application/json: {schema: {type: object, required: [result]}}}}
+        default: {$ref: '#/components/responses/HranaError'}
+  /v1/batch:
+    post:
+      tags: [libsql]
+      summary: Runs one batch without a stream
+      parameters: *stream
+      requestBody:
+        required: true
+        content: {application/json: {schema: {type: object, required: [batch], properties: {batch: {$ref: '#/components/schemas/Batch'}}}}}
+      responses:
+        '200': {description: Its result, content: {application/json: {schema: {type: object, required: [result]}}}}
+        default: {$ref: '#/components/responses/HranaError'}
+
+# These paths also take the database in place of the parameter db: /db/{name}/query, /db/{name}/v2/pipeline.
+x-with-database-name: [/db/execute, /db/query, /db/request, /db/backup, /db/load, /db/import, /db/export,
+                       /v1/execute, /v1/batch, /v2, /v2/pipeline, /v3, /v3/pipeline, /v3/cursor]
 
 components:
   securitySchemes:
@@ -423,6 +503,26 @@ components:
       description: read consistency
     timeout: {name: timeout, in: query, schema: &duration {type: string, pattern: '^[0-9]{1,3}(ms|s|m)$'}, example: 5s, description: for the whole answer}
     db_timeout: {name: db_timeout, in: query, schema: *duration, example: 1s, description: for each statement}
+    freshness: {name: freshness, in: query, schema: *duration, description: 'with level=none: the maximum age of the data'}
+    linearizable_timeout: {name: linearizable_timeout, in: query, schema: *duration, description: replaces timeout}
+    q: {name: q, in: query, schema: {type: string}, description: 'one statement, in place of a body'}
+    encoding: {name: encoding, in: query, schema: {type: string}, description: of a text file; by the content without it}
+    transaction: {name: transaction, in: query, allowEmptyValue: true, schema: {type: string}, description: all statements or none}
+    associative: {name: associative, in: query, allowEmptyValue: true, schema: {type: string}, description: rows as objects}
+    qualify_columns: {name: qualify_columns, in: query, allowEmptyValue: true, schema: {type: string}, description: columns are named with their tables}
+    timings: {name: timings, in: query, allowEmptyValue: true, schema: {type: string}, description: with times in seconds}
+    nohex: {name: nohex, in: query, allowEmptyValue: true, schema: {type: string}, description: "the value x'00ff' stays text"}
+    freshness_strict: {name: freshness_strict, in: query, allowEmptyValue: true, schema: {type: string}, description: needs freshness}
+    blob_array: {name: blob_array, in: query, allowEmptyValue: true, schema: {type: string}, description: blobs as arrays of numbers}
+    raft_index: {name: raft_index, in: query, allowEmptyValue: true, schema: {type: string}, description: with the index of the log}
+    foreign_keys: {name: foreign_keys, in: query, allowEmptyValue: true, schema: {type: string}, description: enforces them}
+    queue: {name: queue, in: query, allowEmptyValue: true, schema: {type: string}, description: with a sequence number}
+    pretty: {name: pretty, in: query, allowEmptyValue: true, schema: {type: string}, description: indented JSON}
+    noleader: {name: noleader, in: query, allowEmptyValue: true, schema: {type: string}, description: as level=none}
+    vacuum: {name: vacuum, in: query, allowEmptyValue: true, schema: {type: string}, description: without free pages}
+    compress: {name: compress, in: query, allowEmptyValue: true, schema: {type: string}, description: by gzip}
+    table: {name: table, in: query, schema: {type: string}, description: only this table}
+    tables: {name: tables, in: query, schema: {type: string}, description: 'only these tables, with commas'}
   responses:
     Text: {description: Text, content: {text/plain: {schema: {type: string}}}}
     Error: {description: What happened and what to do next, content: {application/json: {schema: {$ref: '#/components/schemas/Error'}}}}

@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "base/text/ascii.h"
-#include "exec/sandbox/sql_token.h"
+#include "base/text/sql_token.h"
 
 namespace exec {
 namespace {
@@ -64,7 +64,7 @@ base::Compiled ApplicationCode::compile(const std::string& sql) {
 bool ApplicationCode::is_used_in(std::string_view definition) const {
   definition.remove_prefix(std::min(definition.find('('), definition.size()));
   while (!definition.empty()) {
-    std::string_view word = first_token(definition).text;
+    std::string_view word = base::first_token(definition).text;
     definition.remove_prefix(word.size());
     if (word.size() > 2 && word.find_first_of("\"`[") == 0) word = word.substr(1, word.size() - 2);
     if (words_.contains(base::lower_case(std::string(word)))) return true;

@@ -5,6 +5,8 @@
 
 #include <cstring>
 
+#include "exec/rows.h"
+
 namespace exec {
 namespace {
 
@@ -104,6 +106,7 @@ void ResultWriter::columns(const std::vector<Column>& columns) {
 }
 
 bool ResultWriter::row(const std::vector<Cell>& cells) {
+  if (size_of(cells) > size_max_) return false;  // before it is copied
   out_.u8(1);
   for (const Cell& cell : cells) put_cell(out_, cell);
   return out_.size() <= size_max_;

@@ -34,14 +34,15 @@ struct Done {
 };
 
 // Is told what each statement does. After columns() come its rows. done() or failed() ends every statement, also after rows.
+// This class itself ignores all.
 class ResultSink {
  public:
   virtual ~ResultSink() = default;
-  virtual void columns(const std::vector<Column>& columns) = 0;
+  virtual void columns(const std::vector<Column>& /*columns*/) {}
   // False: no more are wanted, end the statement.
-  virtual bool row(const std::vector<Cell>& cells) = 0;
-  virtual void done(const Done& done) = 0;
-  virtual void failed(const std::string& message) = 0;
+  virtual bool row(const std::vector<Cell>& /*cells*/) { return true; }
+  virtual void done(const Done& /*done*/) {}
+  virtual void failed(const std::string& /*message*/) {}
 };
 
 // Makes the bytes. A statement that fails after rows has none in them.

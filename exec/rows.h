@@ -45,6 +45,23 @@ std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names);
 // The cells point into the statement: valid until its next step.
 void read_row(sqlite3_stmt* statement, std::vector<Cell>& cells);
 
+// Gives `sink` the columns and the rows of a statement. `run` steps it, and calls its argument on each row; that returns
+// whether `sink` wants more. Returns what `run` returns.
+template <class Run>
+auto feed_rows(sqlite3_stmt* statement, ColumnNames names, ResultSink& sink, const Run& run) {
+  // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
+  bool described = false;
+  std::vector<Cell> cells;
+  auto ran = run([&] {
+    if (!std::exchange(described, true) && sqlite3_column_count(statement) > 0)
+      sink.columns(columns_of(statement, names));
+    read_row(statement, cells);
+    return sink.row(cells);
+  });
+  if (ran && !described && sqlite3_column_count(statement) > 0) sink.columns(columns_of(statement, names));
+  return ran;
+}
+
 // kTooLarge: the names and types of its columns have more than 1 MiB. A short statement can repeat a long name thousands of times.
 base::Status check_columns(sqlite3_stmt* statement);
 // Bytes of its texts and blobs.

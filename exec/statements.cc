@@ -451,20 +451,7 @@ base::Status Statements::run_several(const Statement& source, ColumnNames names,
 base::Status Statements::run_for_cells(sqlite3_stmt* statement, ColumnNames names, ResultWriter& results,
                                        Answer& answer) {
   if (sqlite3_column_count(statement) == 0) return step_all(statement, {}, answer);
-  // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
-  bool described = false;
-  const auto describe = [&] {
-    if (!std::exchange(described, true)) results.columns(columns_of(statement, names));
-  };
-  std::vector<Cell> cells;
-  const auto add = [&] {
-    describe();
-    read_row(statement, cells);
-    return size_of(cells) <= kRowsMax && results.row(cells);
-  };
-  HQL_TRY(step_all(statement, add, answer));
-  describe();
-  return {};
+  return feed_rows(statement, names, results, [&](const auto& on_row) { return step_all(statement, on_row, answer); });
 }
 
 // Our own SQL between the statements of a request.

@@ -28,7 +28,7 @@ def main(output, paths):
         entries.append(f'{{"{name}", "{TYPES[os.path.splitext(name)[1]]}", "W/\\"{tag}\\"",\n'
                        f"std::string_view(\n{literal(plain)}, {len(plain)}),\nstd::string_view(\n{literal(packed)}, {len(packed)})}}")
     with open(output, "w", encoding="ascii") as file:
-        file.write("// Made by scripts/embed.py from server/api/dashboard/web/.\n"
+        file.write("// Made by scripts/embed.py from server/dashboard/.\n"
                    "#include \"server/api/dashboard/dashboard_files.h\"\n\nnamespace http {\nnamespace {\n\n"
                    "constexpr DashboardFile kFiles[] = {\n" + ",\n".join(entries) +
                    "};\n\n}  // namespace\n\nstd::span<const DashboardFile> dashboard_files() { return kFiles; }\n\n}  // namespace http\n")

@@ -8,18 +8,9 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "net/address.h"
-#include "server/activity/activity_routes.h"
-#include "server/api/admin/node_routes.h"
-#include "server/api/dashboard/dashboard.h"
-#include "server/api/events/changes_route.h"
 #include "server/api/parameters.h"
-#include "server/http/auth/session_routes.h"
 #include "server/http/copy_file.h"
-#include "server/http/reply.h"
 #include "server/service/answers.h"
-#include "server/service/backup/backup_routes.h"
-#include "server/service/backup/backups.h"
-#include "server/service/remote_service.h"
 #include "server/start/inputs.h"
 #include "server/start/own_name.h"
 
@@ -40,23 +31,10 @@ bool is_loopback(const net::Address& address) {
   return numeric && net::is_loopback(reinterpret_cast<const sockaddr*>(&*numeric));
 }
 
-// What neither rqlite's API nor libSQL's takes.
-void add_unknown_database_routes(http::Routes& routes) {
-  for (const std::string method : {"GET", "POST"}) {
-    const auto refuse = [method](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
-      http::send_error(
-          *answer, 404,
-          method + " " + request.path +
-              " is nothing here; for SQL there are /db/execute, /db/query and /db/request, or /db/<name>/query");
-    };
-    routes.add(method, "/db/*", refuse, http::Access::kAsks);
-  }
-}
-
 }  // namespace
 
 ApiServer::ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls)
-    : node_(node), tls_(std::move(tls)), watch_(node), feeds_(std::make_unique<changes::Feeds>(node)) {
+    : node_(node), tls_(std::move(tls)), feeds_(std::make_unique<changes::Feeds>(node)) {
   http::CopyFile::remove_abandoned(node.config().data_dir);  // also without HTTP: commands make such files too
   if (!api_listen_address(node.config()).empty()) listen();
 }
@@ -135,34 +113,21 @@ void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
   http::Routes routes;
   routes.check_parameters = http::ParameterCheck();
   vitals_ = std::make_unique<http::Vitals>(node, *server_, service.warnings, maintenance);
-  http::add_node_routes(routes, {node, *server_, [service] { return status_json(service); }, *vitals_, service.warnings,
-                                 [&backups = service.backups] { return backups.health(); }});
-  vitals_->add_routes(routes);
-  add_activity_routes(routes, service.activity);
   listeners_ = std::make_unique<http::Listeners>(node);
-  listeners_->add_routes(routes);
-  http::add_session_routes(routes, *server_);
-  readers_ = std::make_unique<http::SqlReaders>(node, watch_);
-  hrana_ = std::make_unique<http::hrana::Api>(node, service.scratch, *readers_, watch_);
-  rqlite_ = std::make_unique<http::SqlApi>(node, service.router, *readers_);
+  hrana_ = std::make_unique<http::hrana::Api>(node, service.router);
+  rqlite_ = std::make_unique<http::SqlApi>(node, service.router);
   const http::KeptAnswers answers{[&node](const std::string& key) { return find_answer(node, key); },
                                   [&node](sqlite3* db, const std::string& key, base::Bytes answer) {
                                     return keep_answer(node, db, key, std::move(answer));
                                   }};
-  files_ = std::make_unique<http::FileApi>(node, *readers_, watch_, answers);
-  add_unknown_database_routes(routes);
-  hrana_->add_routes(routes);
-  rqlite_->add_routes(routes);
-  files_->add_routes(routes);
-  http::add_changes_route(routes, node, *feeds_);
-  http::add_dashboard_routes(routes);
+  files_ = std::make_unique<http::FileApi>(node, service.router, answers);
   server_->repeat(http::Vitals::kEvery, [this] {
     vitals_->tick();
     listeners_->tick();
   });
-  server_->repeat(http::SqlWatch::kLookEvery, [this] { watch_.look(); });
-  add_backup_routes(routes, service.backups);
-  add_remote_routes(routes, service, *readers_);
+  server_->repeat(sql::SqlWatch::kLookEvery, [&watch = service.router.watch()] { watch.look(); });
+  routes.upload_for = std::bind_front(&http::FileApi::upload_for, files_.get());
+  for (http::Route& route : route_table(service)) routes.add(std::move(route));
   server_->start(std::move(routes));
 }
 
@@ -176,9 +141,7 @@ void ApiServer::finish() {
 
 bool ApiServer::stop(base::Micros deadline, base::Micros reads) {
   if (server_) server_->stop(deadline);
-  if (!readers_) return true;
-  const bool streams = hrana_->stop(reads);
-  return readers_->stop(reads) && streams;
+  return !hrana_ || hrana_->stop(reads);
 }
 
 }  // namespace server

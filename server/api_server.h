@@ -18,7 +18,6 @@
 #include "server/api/files/file_api.h"
 #include "server/api/hrana/api.h"
 #include "server/api/rqlite/sql_api.h"
-#include "server/api/sql/sql_watch.h"
 #include "server/changes/feeds.h"
 #include "server/changes/webhook.h"
 #include "server/http/server.h"
@@ -32,7 +31,6 @@ class ApiServer {
   // `tls`: null for plain HTTP.
   ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls);
   [[nodiscard]] ApiAddress address() const;  // any thread
-  [[nodiscard]] http::SqlWatch& watch() { return watch_; }
   [[nodiscard]] const changes::Feeds& feeds() const { return *feeds_; }
   // Accepts clients, and tells what has changed. What `service` refers to must outlive stop().
   // `maintenance`: a lane that may wait for the disk; it must have stopped before this object goes.
@@ -41,7 +39,7 @@ class ApiServer {
              base::ThreadLane::FailureHandler on_failure);
   // See server/http/server.h.
   void finish();
-  // `reads`: the deadline for statements that run. False: as for http::SqlReaders::stop().
+  // `reads`: the deadline for statements of streams. False: as for sql::SqlThreads::stop().
   bool stop(base::Micros deadline, base::Micros reads);
 
  private:
@@ -51,16 +49,15 @@ class ApiServer {
   base::Result<std::string> bind_server();
   void listen_later(const base::Task& on_bound);
   void serve_routes(const Service& service, base::Lane& maintenance);
+  std::vector<http::Route> route_table(const Service& service);  // api_server_routes.cc
 
   node::Node& node_;
   const std::shared_ptr<net::TlsContext> tls_;  // shared with whoever changes the certificate
   mutable base::Mutex mutex_;
   ApiAddress address_ GUARDED_BY(mutex_);
-  http::SqlWatch watch_;
   std::unique_ptr<http::SqlApi> rqlite_;
   std::unique_ptr<http::hrana::Api> hrana_;
-  std::unique_ptr<http::FileApi> files_;
-  std::unique_ptr<http::SqlReaders> readers_;  // its threads use those three
+  std::unique_ptr<http::FileApi> files_;  // the router's threads use those three, so stop them before this object goes
   std::unique_ptr<http::Listeners> listeners_;
   std::unique_ptr<http::Vitals> vitals_;  // uses the server
   std::unique_ptr<changes::Feeds> feeds_;

@@ -36,7 +36,6 @@
 #include "server/activity/node_activity.h"
 #include "server/api/admin/vitals.h"
 #include "server/api/admin/warnings.h"
-#include "server/api/sql/sql_router.h"
 #include "server/api_server.h"
 #include "server/mark.h"
 #include "server/new_owner.h"
@@ -44,6 +43,7 @@
 #include "server/service/attached_writers.h"
 #include "server/service/backup/backups.h"
 #include "server/service/service.h"
+#include "server/sql/sql_router.h"
 #include "server/start/certificates.h"
 #include "server/start/data_dir_access.h"
 #include "server/start/data_dir_lock.h"
@@ -137,8 +137,8 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] Service service() const {
     const auto api = [server = api_.get()] { return server->address(); };
-    return {*node_,        *scratch_,     *router_,      *writers_,  *backups_,         api,
-            raft_trouble_, api_->watch(), api_->feeds(), *warnings_, *cluster_activity_};
+    return {*node_,        *router_,         *writers_,     *backups_,  api,
+            raft_trouble_, router_->watch(), api_->feeds(), *warnings_, *cluster_activity_};
   }
   [[nodiscard]] http::Readings readings() const;
   void tell_vitals_without_http();
@@ -179,7 +179,7 @@ class RealNode final : public OwnedNode {
   std::unique_ptr<Backups> backups_;
   std::unique_ptr<http::Warnings> warnings_;
   std::unique_ptr<ApiServer> api_;
-  std::unique_ptr<http::SqlRouter> router_;
+  std::unique_ptr<sql::SqlRouter> router_;
   std::unique_ptr<net::LocalServer> server_;
   bool bound_ = false;
   bool stopped_ = false;
@@ -388,7 +388,7 @@ Status RealNode::run(node::Config config) {
   backups_ = std::move(backups);
   warnings_ = std::make_unique<http::Warnings>(*node_, [this] { return readings(); });
   api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
-  router_ = std::make_unique<http::SqlRouter>(*node_, *loop_, *scratch_, api_->watch());
+  router_ = std::make_unique<sql::SqlRouter>(*node_, *loop_, *scratch_);
   write_node_json();
   vfs::bind_node({id_, data_dir(), node_.get(),
                   [this](const std::string& name) { return find_usable(*node_, *images_, name); },

@@ -45,15 +45,14 @@ std::atomic<std::int64_t> g_taken{0};  // of that
 std::atomic<std::int64_t> g_freed{0};  // of that, and perhaps still kept by glibc for the thread that has freed it
 thread_local std::int64_t t_left_to_writes = 0;  // of that: what this thread does not get
 
-// Of this thread, if it is a lane that runs statements of others (exec/executor.cc, exec/scratch.cc, server/api/sql/sql_threads.cc).
+// Of this thread, if it is a lane that runs statements of others (exec/executor.cc, exec/scratch.cc, server/sql/sql_threads.cc).
 // It is never freed, because others may free what the thread has allocated.
 Account* own_account() {
   thread_local Account* const account = [] {
     char name[16] = {};
     ::pthread_getname_np(::pthread_self(), name, sizeof name);
     const std::string_view lane = name;
-    const bool limited = lane == "hql-exec" || lane == "hql-read" || lane == "hql-scratch" || lane == "hql-http-sql" ||
-                         lane == "hql-http-stream";
+    const bool limited = lane == "hql-exec" || lane == "hql-read" || lane == "hql-scratch" || lane == "hql-http-stream";
     if (lane != "hql-exec") t_left_to_writes = g_pool / 4;
     if (limited) guard_own_stack();
     return limited ? new Account(0) : nullptr;

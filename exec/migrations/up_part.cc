@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/text/ascii.h"
-#include "exec/sandbox/sql_token.h"
+#include "base/text/sql_token.h"
 
 namespace exec {
 namespace {
@@ -95,7 +95,7 @@ Marker marker_of(std::string_view comment) {
 bool has_variable(std::string_view text, std::string_view next) {
   for (std::size_t at = text.find('$'); at != std::string_view::npos; at = text.find('$', at + 1)) {
     const std::string_view name = at + 1 < text.size() ? text.substr(at + 1) : next;
-    if (!name.empty() && (name[0] == '{' || (is_of_word(name[0]) && !is_digit(name[0])))) return true;
+    if (!name.empty() && (name[0] == '{' || (base::is_of_word(name[0]) && !base::is_digit(name[0])))) return true;
   }
   return false;
 }
@@ -113,10 +113,10 @@ class UpPartReader {
   enum class Part : std::uint8_t { kUnmarked, kBareUp, kUp, kDown };
 
   base::Status copy_token() {
-    const Token token = first_token(rest_);
+    const base::Token token = base::first_token(rest_);
     rest_.remove_prefix(token.text.size());
     if (token.text.starts_with("--")) HQL_TRY(obey(token.text));
-    if (token.kind != Token::Kind::kSpace) {
+    if (token.kind != base::Token::Kind::kSpace) {
       has_sql_ = true;
       if (wants_variables_ && has_variable(token.text, rest_))
         return refuse("+goose ENVSUB ON",

@@ -7,10 +7,12 @@
 #include <utility>
 
 #include "base/text/ascii.h"
-#include "exec/sandbox/sql_token.h"
+#include "base/text/sql_token.h"
 
 namespace exec {
 namespace {
+
+using base::Token;
 
 constexpr std::size_t kOutlinedMax = std::size_t{64} << 10;  // bytes of SQL that are read for it: a loop may ask
 
@@ -19,7 +21,7 @@ bool is_space_or_control(char letter) { return static_cast<unsigned char>(letter
 // Takes the next token that is no space off `sql`. "": there is none.
 std::string_view take_token(std::string_view& sql) {
   while (!sql.empty()) {
-    const Token token = first_token(sql);
+    const Token token = base::first_token(sql);
     sql.remove_prefix(token.text.size());
     if (token.kind != Token::Kind::kSpace) return token.text;
   }
@@ -95,19 +97,22 @@ class ValuePlaces {
 
 // optimize() of a full-text table, and our own functions, except those that look something up.
 bool is_writing_function(std::string_view name) {
-  if (name.size() > 2 && !is_of_word(name.front())) name = name.substr(1, name.size() - 2);
+  if (name.size() > 2 && !base::is_of_word(name.front())) name = name.substr(1, name.size() - 2);
   if (!is_word(name.substr(0, 4), "HQL_")) return is_word(name, "OPTIMIZE");
   const std::string_view ending = name.substr(name.size() - 4);
   return !is_word(ending, "_GET") && !is_word(ending, "_TTL");
 }
 
 // `first`: the first word of a statement. `rest`: what follows it.
-bool begins_read(std::string_view first, std::string_view rest, CommitIs commit) {
-  for (const std::string_view word : {"SELECT", "WITH", "VALUES", "EXPLAIN", "BEGIN", "ROLLBACK", "SAVEPOINT"})
-    if (is_word(first, word)) return true;
-  if (is_word(first, "PRAGMA"))
-    return follows(rest, Match::kWord, {"INTEGRITY_CHECK", "QUICK_CHECK", "FOREIGN_KEY_CHECK"});
-  return commit == CommitIs::kRead && (is_word(first, "COMMIT") || is_word(first, "END") || is_word(first, "RELEASE"));
+SqlEffect effect_of_verb(std::string_view first, std::string_view rest) {
+  if (is_any_word(first, {"INSERT", "ALTER", "DROP", "ANALYZE", "REINDEX", "VACUUM"})) return SqlEffect::kWrites;
+  if (is_any_word(first, {"SELECT", "WITH", "VALUES", "EXPLAIN", "BEGIN", "ROLLBACK", "SAVEPOINT", ";"}))
+    return SqlEffect::kReads;
+  if (is_word(first, "CREATE") && !begins_with(rest, {"TEMP"}) && !begins_with(rest, {"TEMPORARY"}))
+    return SqlEffect::kWrites;
+  if (is_word(first, "PRAGMA") && follows(rest, Match::kWord, {"INTEGRITY_CHECK", "QUICK_CHECK", "FOREIGN_KEY_CHECK"}))
+    return SqlEffect::kReads;
+  return is_any_word(first, {"COMMIT", "END", "RELEASE"}) ? SqlEffect::kCommits : SqlEffect::kUnknown;
 }
 
 }  // namespace
@@ -117,7 +122,7 @@ std::string outline_of(std::string_view sql, std::size_t size_max) {
   ValuePlaces places;
   sql = sql.substr(0, kOutlinedMax);
   for (auto before = Token::Kind::kSpace; !sql.empty() && out.size() < size_max;) {
-    Token token = first_token(sql);
+    Token token = base::first_token(sql);
     sql.remove_prefix(token.text.size());
     if (token.kind != Token::Kind::kSpace && places.has_value(token.text, sql)) token.kind = Token::Kind::kValue;
     if (token.kind == Token::Kind::kOther)
@@ -193,30 +198,26 @@ Verb verb_of(std::string_view sql) {
   return follows(sql, Match::kWord, {"IMMEDIATE", "EXCLUSIVE"}) ? Verb::kBeginWriting : Verb::kBegin;
 }
 
-bool surely_writes(std::string_view sql) {
-  const Verb verb = verb_of(sql);
-  return verb == Verb::kChangeRows || verb == Verb::kCreate || verb == Verb::kAlter || verb == Verb::kDrop;
-}
-
 bool is_joining(std::string_view function) {
   return is_any_word(function,
                      {"HQL_CACHE_PUT", "HQL_CACHE_DEL", "HQL_CACHE_EXPIRE", "HQL_CACHE_CLEAR", "HQL_COUNTER_ADD",
                       "HQL_COUNTER_SET", "HQL_COUNTER_DEL", "HQL_COUNTER_CLEAR", "HQL_NOTIFY"});
 }
 
-bool may_only_read(std::string_view sql) {
-  bool explains = false;
+SqlEffect effect_of(std::string_view sql) {
+  SqlEffect effect = SqlEffect::kReads;
+  SqlEffect of_write = SqlEffect::kWrites;  // in the present statement
   for (std::string_view before = ";", token; !(token = take_token(sql)).empty(); before = token) {
     if (before == ";") {
-      explains = is_word(token, "EXPLAIN");
-      if (is_any_word(token, {"INSERT", "ALTER", "DROP", "ANALYZE", "REINDEX", "VACUUM"})) return false;
-      if (is_word(token, "CREATE") && !begins_with(sql, {"TEMP"}) && !begins_with(sql, {"TEMPORARY"})) return false;
+      effect = std::max(effect, effect_of_verb(token, sql));
+      of_write = is_word(token, "EXPLAIN") ? SqlEffect::kUnknown : SqlEffect::kWrites;
     }
-    if (explains) continue;
-    if (is_any_word(token, {"INTO", "UPDATE", "DELETE"})) return false;
-    if (token == "(" && is_joining(before)) return false;
+    // These may stand behind WITH. A parameter may have such a name.
+    if (is_any_word(token, {"INTO", "UPDATE", "DELETE"}) && before != ":" && before != "@") effect = of_write;
+    if (token == "(" && is_writing_function(before)) effect = is_joining(before) ? of_write : SqlEffect::kUnknown;
+    if (effect == SqlEffect::kWrites) break;
   }
-  return true;
+  return effect;
 }
 
 bool may_read_schema(const std::string& sql) {
@@ -254,15 +255,6 @@ std::string_view without_dump_pragma(std::string_view sql) {
     return sql;
   const std::string_view value = take_token(rest);
   return (is_word(value, "OFF") || is_word(value, "ON")) && take_token(rest) == ";" ? rest : sql;
-}
-
-bool surely_reads(std::string_view sql, CommitIs commit) {
-  for (std::string_view before = ";", token; !(token = take_token(sql)).empty(); before = token) {
-    if (before == ";" && token != ";" && !begins_read(token, sql, commit)) return false;
-    if (is_word(token, "INTO") || is_word(token, "UPDATE") || is_word(token, "DELETE")) return false;  // behind WITH
-    if (token == "(" && is_writing_function(before)) return false;
-  }
-  return true;
 }
 
 bool has_transaction_control(std::string_view sql) {

@@ -1,5 +1,4 @@
-// What can be said of an SQL text without compiling it: the only tokenizer beside SQLite's.
-// Any text is taken, also one that is no SQL. Any thread.
+// What can be said of an SQL text without compiling it. Any text is taken, also one that is no SQL. Any thread.
 #pragma once
 
 #include <cstddef>
@@ -46,12 +45,16 @@ enum class Verb : std::uint8_t {
   kRollbackTo,
 };
 Verb verb_of(std::string_view sql);
-// Whether the first statement changes rows or the schema, by its verb.
-bool surely_writes(std::string_view sql);
 // Whether what this SQL function does is part of the transaction (exec/joining.h). So it is gone when a batch runs again.
 bool is_joining(std::string_view function);
-// False if the words of a statement say that it writes to the database or to the shared state. Only SQLite knows more.
-bool may_only_read(std::string_view sql);
+// What the words of all its statements say. The values are ordered: a text has the highest one of its statements.
+enum class SqlEffect : std::uint8_t {
+  kReads,    // surely: queries and transaction control that call no function that writes. It may run twice
+  kCommits,  // the same with COMMIT or RELEASE. That writes only if an earlier text of its transaction has written
+  kUnknown,  // only SQLite can tell
+  kWrites,   // to the database or to the shared state
+};
+SqlEffect effect_of(std::string_view sql);
 // Whether its words name a pragma or a table of SQLite. Those answer for an empty database too, where other tables are an error.
 bool may_read_schema(const std::string& sql);
 // Whether the first statement is PRAGMA optimize.
@@ -60,10 +63,6 @@ bool is_optimize(std::string_view sql);
 std::string lookup_in_index(std::string_view definition);
 // If the first statement is the PRAGMA foreign_keys that a dump has for the shell that reads it, the text behind it; else `sql`.
 std::string_view without_dump_pragma(std::string_view sql);
-// A COMMIT is a write if earlier statements of its transaction may have written.
-enum class CommitIs : std::uint8_t { kRead, kWrite };
-// Whether all its statements are queries or transaction control, and call no function that writes. False in case of doubt.
-bool surely_reads(std::string_view sql, CommitIs commit);
 // Whether one of its statements begins with BEGIN, COMMIT, ROLLBACK, SAVEPOINT or RELEASE. END does not count: it also ends a trigger.
 bool has_transaction_control(std::string_view sql);
 // In small letters: all functions that its CHECK constraints call, and other words. It knows nothing of quotes and comments, so none can hide a call.

@@ -2,11 +2,13 @@
 #pragma once
 
 #include "server/activity/cluster_activity.h"
-#include "server/http/routes.h"
+#include "server/http/request.h"
 
 namespace server {
 
 // `activity` outlives the server.
-void add_activity_routes(http::Routes& routes, ClusterActivity& activity);
+void answer_listing(ClusterActivity& activity, void (ClusterActivity::*list)(ClusterActivity::Listed),
+                    const http::Request& request, const http::SharedAnswer& answer);
+void answer_cancel(ClusterActivity& activity, const http::Request& request, const http::SharedAnswer& answer);
 
 }  // namespace server

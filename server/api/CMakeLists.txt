@@ -1,5 +1,5 @@
 # The files of the dashboard as a C++ file. A target of its own: hql_library() reads its sources before this one is made.
-file(GLOB dashboard CONFIGURE_DEPENDS dashboard/web/*)
+file(GLOB dashboard CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/server/dashboard/*)
 list(APPEND dashboard ${CMAKE_SOURCE_DIR}/docs/openapi.yaml)  # served as /openapi.yaml
 set(dashboard_source ${CMAKE_CURRENT_BINARY_DIR}/dashboard_files.cc)
 add_custom_command(OUTPUT ${dashboard_source} COMMAND ${HQL_PYTHON} ${CMAKE_SOURCE_DIR}/scripts/embed.py ${dashboard_source} ${dashboard}
@@ -17,6 +17,5 @@ hql_library(api
     hrana/api.cc hrana/body.cc hrana/requests.cc hrana/results.cc hrana/single_write.cc hrana/stream.cc
     parameters.cc
     rqlite/sql_api.cc rqlite/sql_body.cc rqlite/sql_results.cc rqlite/sql_time.cc
-    sql/media_type.cc sql/sql_router.cc
-    sql/sql_connection.cc sql/sql_meter.cc sql/sql_options.cc sql/sql_output.cc sql/sql_threads.cc sql/sql_watch.cc
-  DEPS client http changes exec transfer build_commit LIBS PkgConfig::ZLIB hql_dashboard)
+    sql/media_type.cc sql/sql_meter.cc sql/sql_options.cc sql/sql_output.cc
+  DEPS client http sql changes exec transfer build_commit LIBS PkgConfig::ZLIB hql_dashboard)

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstddef>
-#include <cstdint>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -26,45 +25,6 @@ constexpr base::Micros kLogPeriod = 600 * base::kSecond;
 
 using Words = std::span<const std::string_view>;
 
-constexpr std::string_view kOfSql[] = {"db",
-                                       "q",
-                                       "transaction",
-                                       "level",
-                                       "freshness",
-                                       "freshness_strict",
-                                       "associative",
-                                       "blob_array",
-                                       "qualify_columns",
-                                       "timings",
-                                       "raft_index",
-                                       "timeout",
-                                       "linearizable_timeout",
-                                       "db_timeout",
-                                       "foreign_keys",
-                                       "nohex",
-                                       "queue",
-                                       "pretty"};
-constexpr std::string_view kOfHrana[] = {"db", "level", "freshness", "timeout", "db_timeout"};
-constexpr std::string_view kOfImport[] = {"db",        "format",  "table",      "tables",  "raw",          "encoding",
-                                          "separator", "quote",   "decimal",    "skip",    "columns",      "types",
-                                          "key",       "ignore",  "null",       "replace", "foreign_keys", "preview",
-                                          "progress",  "timeout", "db_timeout", "pretty"};
-constexpr std::string_view kOfExport[] = {"db",    "format",    "table",    "tables",  "raw",        "q",
-                                          "nohex", "separator", "decimal",  "bom",     "compress",   "vacuum",
-                                          "level", "freshness", "noleader", "timeout", "db_timeout", "pretty"};
-constexpr std::string_view kOfLoad[] = {"db",           "format",  "table",      "tables",  "encoding",  "replace",
-                                        "foreign_keys", "timings", "raft_index", "timeout", "db_timeout"};
-constexpr std::string_view kOfBackup[] = {"db",        "fmt",      "format",  "table",
-                                          "tables",    "compress", "vacuum",  "level",
-                                          "freshness", "noleader", "timeout", "linearizable_timeout",
-                                          "db_timeout"};
-constexpr std::string_view kOfReadyz[] = {"noleader", "sync", "timeout"};
-constexpr std::string_view kOfStatus[] = {"key"};
-constexpr std::string_view kOfNodes[] = {"nonvoters", "ver"};
-constexpr std::string_view kOfHistory[] = {"node", "after"};
-constexpr std::string_view kOfChanges[] = {"db", "tables", "from"};
-constexpr std::string_view kOfTopics[] = {"listener"};
-
 // Every route that only warns takes these. From `wait` on, they steer mechanisms of rqlite that we do not need.
 constexpr std::string_view kOfAnyRoute[] = {"pretty",   "timeout", "wait",       "redirect", "retries",
                                             "noleader", "noparse", "norwrandom", "norwtime"};
@@ -77,59 +37,7 @@ constexpr std::string_view kOnIfPresent[] = {
 constexpr std::string_view kWordsForOn[] = {"", "1", "true", "on", "yes"};
 constexpr std::string_view kWordsForOff[] = {"0", "false", "off", "no"};
 
-enum class IfUnknown : std::uint8_t { kWarn, kRefuse };
-
-struct RouteParameters {
-  std::string_view route;
-  Words names;
-  IfUnknown if_unknown = IfUnknown::kWarn;
-};
-
-// A misspelt parameter would import into another place, or really import. The other routes forgive it, as rqlite does.
-constexpr RouteParameters kRouteParameters[] = {
-    {"/db/execute", kOfSql},
-    {"/db/query", kOfSql},
-    {"/db/request", kOfSql},
-    {"/db/import", kOfImport, IfUnknown::kRefuse},
-    {"/db/export", kOfExport, IfUnknown::kRefuse},
-    {"/db/load", kOfLoad},
-    {"/boot", kOfLoad},
-    {"/db/backup", kOfBackup},
-    {"/v1", kOfHrana},
-    {"/v2", kOfHrana},
-    {"/v3", kOfHrana},
-    {"/readyz", kOfReadyz},
-    {"/status", kOfStatus},
-    {"/debug", kOfStatus},
-    {"/nodes", kOfNodes},
-    {"/history", kOfHistory},
-    {"/changes", kOfChanges},
-    {"/topics", kOfTopics},
-};
-
 bool is_among(Words words, std::string_view word) { return std::find(words.begin(), words.end(), word) != words.end(); }
-
-// Removes "/part" from the beginning of `path`, and returns it. A client may write one slash too many.
-std::string_view take_segment(std::string_view& path) {
-  while (path.starts_with("//")) path.remove_prefix(1);
-  const std::string_view segment = path.substr(0, path.find('/', 1));
-  path.remove_prefix(segment.size());
-  return segment;
-}
-
-// "/db/app.db/query" is the route "/db/query", and "/db/app.db/v3/pipeline" is "/v3".
-RouteParameters parameters_at(std::string_view path) {
-  std::string route(take_segment(path));
-  if (route == "/db") {
-    const std::string_view second = take_segment(path);
-    const std::string_view third = take_segment(path);
-    if (third.starts_with("/v")) route.clear();
-    route += third.size() > 1 ? third : second;
-  }
-  for (const RouteParameters& each : kRouteParameters)
-    if (each.route == route) return each;
-  return {};
-}
 
 // Short, and in ASCII, because it goes into a header.
 std::string excerpt_of(std::string_view text) {
@@ -141,9 +49,9 @@ std::string excerpt_of(std::string_view text) {
 
 std::string about_parameter(const std::string& name) { return "the parameter \"" + excerpt_of(name) + "\" "; }
 
-base::Error refuse_parameter(const RouteParameters& route, const std::string& name) {
+base::Error refuse_parameter(const Route& route, const std::string& name) {
   std::string known;
-  for (const std::string_view each : route.names) known.append(known.empty() ? "" : ", ").append(each);
+  for (const std::string_view each : route.parameters.names) known.append(known.empty() ? "" : ", ").append(each);
   return base::make_error(base::Code::kArgument,
                           about_parameter(name) + "is not known; there are " + known + "; nothing was changed");
 }
@@ -154,11 +62,11 @@ struct Complaint {
 };
 
 // The value is never shown: it may be a password.
-Complaint complain_of_name(const RouteParameters& route, const std::string& name) {
-  const auto has_it = [&name](const RouteParameters& other) { return is_among(other.names, name); };
-  if (is_among(kOnlyOfRqlite, name) || std::any_of(std::begin(kRouteParameters), std::end(kRouteParameters), has_it))
+Complaint complain_of_name(const Routes& routes, const Route& route, const std::string& name) {
+  const auto has_it = [&name](const Route& other) { return is_among(other.parameters.names, name); };
+  if (is_among(kOnlyOfRqlite, name) || std::any_of(routes.rows().begin(), routes.rows().end(), has_it))
     return {about_parameter(name) + "has no effect on this route; leave it out", false};
-  std::vector<std::string_view> known(route.names.begin(), route.names.end());
+  std::vector<std::string_view> known = route.parameters.names;
   known.insert(known.end(), std::begin(kOfAnyRoute), std::end(kOfAnyRoute));
   const std::string suggestion = base::suggest_name(name, known);
   // Libraries add "_" to get past caches.
@@ -187,9 +95,10 @@ std::optional<Complaint> complain_of_value(const std::string& name, const std::s
                    !says_off};
 }
 
-std::optional<Complaint> complain_of(const Request& request, const RouteParameters& route, const std::string& name,
-                                     const std::string& value) {
-  if (!is_among(route.names, name) && !is_among(kOfAnyRoute, name)) return complain_of_name(route, name);
+std::optional<Complaint> complain_of(const Request& request, const Routes& routes, const Route& route,
+                                     const std::string& name, const std::string& value) {
+  if (!is_among(route.parameters.names, name) && !is_among(kOfAnyRoute, name))
+    return complain_of_name(routes, route, name);
   if (request.contradicted.contains(name))
     return Complaint{about_parameter(name) + "has several values, and only the first counts; give it once", false};
   if (name == "q" && !request.body.empty() && request.method == "POST")
@@ -199,15 +108,14 @@ std::optional<Complaint> complain_of(const Request& request, const RouteParamete
 
 }  // namespace
 
-base::Result<std::string> ParameterCheck::operator()(Request& request) {
-  const RouteParameters route = parameters_at(request.path);
-  if (route.if_unknown == IfUnknown::kRefuse)
+base::Result<std::string> ParameterCheck::operator()(const Routes& routes, const Route& route, Request& request) {
+  if (route.parameters.if_unknown == QueryParameters::IfUnknown::kRefuse)
     for (const auto& [name, value] : request.query)
-      if (!is_among(route.names, name)) return refuse_parameter(route, name);
+      if (!is_among(route.parameters.names, name)) return refuse_parameter(route, name);
   std::string line;
   std::size_t count = 0;
   for (const auto& [name, value] : request.query) {
-    const auto complaint = complain_of(request, route, name, value);
+    const auto complaint = complain_of(request, routes, route, name, value);
     if (!complaint) continue;
     // Typos have a limit of their own, so that the habits of a library cannot hide one.
     if (complaint->is_typo) request.warnings.push_back(complaint->text);
@@ -215,8 +123,7 @@ base::Result<std::string> ParameterCheck::operator()(Request& request) {
     line.append(line.empty() ? "" : " | ").append(complaint->text);
     if (request.warnings.size() == kComplaintsMax) break;
   }
-  if (!line.empty())
-    log_sparingly("http: " + excerpt_of(route.route.empty() ? request.path : route.route) + ": " + line);
+  if (!line.empty()) log_sparingly("http: " + route.path + ": " + line);
   return line;
 }
 

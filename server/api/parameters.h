@@ -1,4 +1,4 @@
-// ParameterCheck: knows the query parameters of every route, and reports those that a request sends in vain (http.md, "Parameters").
+// ParameterCheck: reports the query parameters that a request sends in vain (http.md, "Parameters").
 // It runs before the handler (Routes::check_parameters), on the loop of the server.
 #pragma once
 
@@ -7,7 +7,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
-#include "server/http/request.h"
+#include "server/http/routes.h"
 
 namespace http {
 
@@ -15,7 +15,7 @@ class ParameterCheck {
  public:
   // Returns all warnings in one line, or "". Logs them, and sets `request.warnings`.
   // kArgument: the route refuses a parameter that it does not know.
-  base::Result<std::string> operator()(Request& request);
+  base::Result<std::string> operator()(const Routes& routes, const Route& route, Request& request);
 
  private:
   void log_sparingly(const std::string& text);

@@ -10,16 +10,8 @@
 #include "server/http/upload.h"
 
 namespace http {
-namespace {
 
 using base::now;
-
-bool has_word(const Request& request, const char* header, const char* word) {
-  const auto found = request.headers.find(header);
-  return found != request.headers.end() && found->second.find(word) != std::string::npos;
-}
-
-}  // namespace
 
 // Of whom has logged in.
 std::optional<Refusal> Connection::refusal_of_caller(const Routes::Found& found) {
@@ -32,7 +24,7 @@ std::optional<Refusal> Connection::refusal_of_caller(const Routes::Found& found)
     if (auto refusal = check_proxied_name(request, hall_.own_host)) return refusal;
   if (proof_.session)
     if (auto refusal = check_cookie_use(request)) return refusal;
-  if (found.access == Access::kLogin)
+  if (found.check == Access::Check::kOwner)
     if (auto refusal = admit_all(*proof_.caller)) return refusal;
   return parser_.has_body() ? admit_body(*proof_.caller) : std::nullopt;
 }
@@ -58,23 +50,27 @@ std::optional<Refusal> Connection::refusal_of_body(std::uint64_t size) const {
 
 std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   Request& request = parser_.request();
-  const bool open = found.access == Access::kPublic;
+  const bool open = found.check == Access::Check::kNone;
   if (!open)
     if (auto refusal = refusal_of_caller(found)) return refusal;
-  if (found.allowed.empty()) return Refusal{404, request.path + ": there is no such path", {}};
-  if (found.handler == nullptr)
+  if (found.route == nullptr && found.allowed.empty())
+    return Refusal{404, request.path + ": there is no such path", {}};
+  if (found.route == nullptr)
     return Refusal{
         405, request.path + " takes " + found.allowed + ", not " + request.method, {{"Allow", found.allowed}}};
   request.caller = proof_.caller;
+  request.path_part = found.path_part;
+  request.permission = found.route->access.permission;
   if (open && parser_.has_body()) return Refusal{413, request.path + " takes no body; nothing was applied", {}};
   if (open) return std::nullopt;
   const Limits& limits = hall_.limits;
-  body_max_ = found.takes_large_body ? limits.body_max : std::min(limits.body_max, limits.small_body_max);
+  body_max_ =
+      found.route->body != BodyLimit::kSmall ? limits.body_max : std::min(limits.body_max, limits.small_body_max);
   const std::uint64_t announced = parser_.body_announced();
-  if (parser_.has_body() && hall_.routes.upload_for)
+  if (parser_.has_body() && found.route->body == BodyLimit::kFile)
     request.upload = hall_.routes.upload_for(request, announced, on_loop(&Connection::on_upload_changed));
   if (auto refusal = request.upload ? refusal_of_size(announced) : refusal_of_body(announced)) return refusal;
-  if (hall_.upgraded >= hall_.limits.upgraded_max && has_word(parser_.request(), "upgrade", kServiceProtocol))
+  if (hall_.upgraded >= hall_.limits.upgraded_max && request.header_has("upgrade", kServiceProtocol))
     return Refusal{503, "this node has reached its limit of remote clients; use another node", {{"Retry-After", "1"}}};
   if (room().is_full())
     return Refusal{503,
@@ -114,9 +110,9 @@ void Connection::on_head() {
 void Connection::judge_head() {
   const Request& request = parser_.request();
   const Routes::Found found = hall_.routes.find(request.method, request.path);
-  handler_ = found.handler;
+  route_ = found.route;
   refusal_.reset();
-  if (found.access != Access::kPublic) {
+  if (found.check != Access::Check::kNone) {
     Login::Verdict verdict = hall_.login.check(request, address_, proof_, now(), on_loop(&Connection::on_login_known));
     if (verdict.kind == Login::Verdict::Kind::kLater) {
       phase_ = Phase::kLogin;
@@ -133,7 +129,7 @@ void Connection::judge_head() {
   }
   if (!refusal_) refusal_ = refusal_of_head(found);
   if (refusal_ && parser_.has_body()) return refuse(*std::exchange(refusal_, {}), false);
-  if (!refusal_ && parser_.has_body() && has_word(request, "expect", "100-continue")) {
+  if (!refusal_ && parser_.has_body() && request.header_has("expect", "100-continue")) {
     std::vector<std::string> parts;
     parts.emplace_back("HTTP/1.1 100 Continue\r\n\r\n");
     write(std::move(parts), 0);
@@ -164,7 +160,7 @@ std::optional<Refusal> Connection::feed_body() {
 bool Connection::count_for(const Account* user) {
   Held* const next = user != nullptr ? &hall_.held[user] : nullptr;
   if (next == held_) return true;
-  if (next != nullptr && has_share(next->connections, hall_.held_connections, hall_.limits.connections_max))
+  if (next != nullptr && base::has_share(next->connections, hall_.held_connections, hall_.limits.connections_max))
     return false;
   if (held_ != nullptr) {
     --held_->connections;

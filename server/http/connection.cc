@@ -193,9 +193,11 @@ void Connection::on_whole() {
     Request request = parser_.take();
     request.user = proof_.user;
     const auto& check = hall_.routes.check_parameters;
-    if (auto warning = check && !request.query.empty() ? check(request) : std::string()) {
+    if (auto warning = check && !request.query.empty() ? check(hall_.routes, *route_, request) : std::string()) {
       answer->set_warning(std::move(*warning));
-      (*handler_)(std::move(request), answer);
+      const bool asks = route_->access.check == Access::Check::kServer;
+      const auto refusal = asks ? admit(request, request.permission) : std::nullopt;
+      refusal ? send_refusal(*answer, *refusal) : route_->handler(std::move(request), answer);
     } else {
       send_error(*answer, 400, warning.error().message);
     }

@@ -99,8 +99,8 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   std::string address_;        // client_address()
   Login::Proof proof_;
   Held* held_ = nullptr;  // of who has logged in last; null: nobody, or who owns the node
-  const Handler* handler_ = nullptr;
-  std::size_t body_max_ = 0;        // of the route of `handler_`
+  const Route* route_ = nullptr;
+  std::size_t body_max_ = 0;        // of `route_`
   std::optional<Refusal> refusal_;  // of a request without a body: sent when the request is whole
   std::string ahead_;               // what the client has sent behind the request that is being answered
   std::size_t ahead_taken_ = 0;

@@ -30,7 +30,7 @@ struct Counts {
   std::uint64_t gave_way = 0;  // strangers that were closed to make room
 };
 
-// What one user has of a server (server/http/share.h).
+// What one user has of a server (base/clients/share.h).
 struct Held {
   std::size_t connections = 0;
   std::size_t bodies_size = 0;

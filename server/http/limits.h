@@ -12,7 +12,7 @@ struct Limits {
   std::size_t head_max = std::size_t{64} << 10;        // request line and headers together: 431
   std::size_t headers_max = 100;                       // how many headers: 431
   std::size_t body_max = std::size_t{64} << 20;        // of one request: 413
-  std::size_t small_body_max = std::size_t{64} << 10;  // instead, without Routes::allow_large_body(): 413
+  std::size_t small_body_max = std::size_t{64} << 10;  // instead, for BodyLimit::kSmall: 413
   std::size_t bodies_max = std::size_t{256} << 20;     // of all requests together: 503. At least body_max counts.
   std::size_t answers_max = std::size_t{256} << 20;  // of all answers that clients have not taken: 503 for new requests
   std::size_t connections_max = 20000;               // then strangers give way (server/http/strangers.h), else 503

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clients/share.h"
 #include "base/lane.h"
 #include "base/mutex.h"
-#include "server/http/share.h"
 
 namespace http {
 
@@ -34,7 +34,7 @@ class Outbox {
     Total of_all;
     Total of_user;  // null for who owns the node
     std::size_t max = 0;
-    [[nodiscard]] bool is_full() const { return has_share(of_user ? of_user->load() : 0, *of_all, max); }
+    [[nodiscard]] bool is_full() const { return base::has_share(of_user ? of_user->load() : 0, *of_all, max); }
     void add(std::size_t size) const;
     void remove(std::size_t size) const { add(0 - size); }
   };

@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/text/json.h"
 
 namespace http {
@@ -34,7 +35,7 @@ base::Error no_room_for_request() {
 int status_of(const base::Error& error) {
   using base::Code;
   // After a 503 the client would send its cancelled request again. A node that stops also interrupts.
-  if (error.code == Code::kInterrupted && error.message.find("hql_cancel()") != std::string::npos) return 409;
+  if (error.code == Code::kInterrupted && base::facts_of(error).cancelled) return 409;
   switch (error.code) {
     case Code::kArgument:
     case Code::kMisuse:

@@ -9,9 +9,6 @@
 
 namespace http {
 
-inline constexpr char kStopping[] = "the node is stopping; ask another one";
-inline base::Error node_is_stopping() { return base::make_error(base::Code::kStopped, kStopping); }
-
 inline constexpr char kJson[] = "application/json; charset=utf-8";
 
 // {"error": "<why>"}; bytes of `why` that are not UTF-8 become U+FFFD.

@@ -150,10 +150,11 @@ void ReplyWriter::upgrade(const std::string& protocol, std::shared_ptr<Upgraded>
 }
 
 // Uses nothing that the thread which answers may change.
-void ReplyWriter::give_up(int status, const std::string& why) const {
+// No status of 500 or more: clients would send the statement to the next node.
+void ReplyWriter::give_up(const base::Error& why) const {
   if (!speaks_http_) return;
-  const std::string body = refusal_body(why);
-  outbox_->give_up(first_lines(status) + (form_.any_origin ? kAnyOrigin : "") +
+  const std::string body = refusal_body(base::to_string(why));
+  outbox_->give_up(first_lines(400) + (form_.any_origin ? kAnyOrigin : "") +
                    "Content-Type: application/json\r\nConnection: close\r\nContent-Length: " +
                    std::to_string(body.size()) + "\r\n\r\n" + (form_.head_only ? "" : body));
 }

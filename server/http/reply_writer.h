@@ -44,7 +44,7 @@ class ReplyWriter final : public Answer {
   // Before begin(): the header X-Hiqlite-Warning; "": none.
   void set_warning(std::string warning) { warning_ = std::move(warning); }
   [[nodiscard]] bool hold(std::size_t more) const override { return outbox_->hold(more); }
-  void give_up(int status, const std::string& why) const override;
+  void give_up(const base::Error& why) const override;
   void mark_read_only() override { outbox_->mark_read_only(); }
   [[nodiscard]] bool gone() const override { return outbox_->gone(); }
 

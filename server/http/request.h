@@ -10,6 +10,9 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clients/waiter.h"
+#include "base/permission.h"
+
 namespace http {
 
 class Caller;
@@ -28,6 +31,8 @@ struct Request {
   std::shared_ptr<Upload> upload;      // has the body instead, if that is a file (server/http/upload.h); usually null
   std::set<std::string> contradicted;  // parameters that came again with another value; `query` has the first
   std::vector<std::string> warnings;   // about parameters, for an answer whose body has a place for them
+  std::string path_part;               // what stands for the {name} in the path of its route
+  base::Permission permission = base::Permission::kAll;  // of its route
 
   [[nodiscard]] bool has(const std::string& parameter) const { return query.count(parameter) != 0; }
   // "" when it is absent.
@@ -35,21 +40,19 @@ struct Request {
     const auto found = query.find(name);
     return found == query.end() ? std::string() : found->second;
   }
-};
-
-// The client that waits for some work. Any thread.
-class Waiter {
- public:
-  virtual ~Waiter() = default;
-  // For another thread than the one that answers, which does not come back. The client gets this error, or sees the answer break off if it has begun.
-  // From then on it counts as gone. Does nothing after upgrade(): that connection has other requests too.
-  virtual void give_up(int /*status*/, const std::string& /*why*/) const {}
-  [[nodiscard]] virtual bool gone() const = 0;
+  [[nodiscard]] std::string_view header(const std::string& name) const {
+    const auto found = headers.find(name);
+    return found == headers.end() ? std::string_view() : found->second;
+  }
+  [[nodiscard]] bool header_has(const std::string& name, std::string_view word) const {
+    return header(name).find(word) != std::string_view::npos;
+  }
 };
 
 // The answer to one request. From any thread; one thread at a time. After the client has gone, all calls do nothing.
 // An answer that is destroyed before end() closes the connection, so that the client sees that it is not whole.
-class Answer : public Waiter {
+// give_up() breaks off an answer that has begun. It does nothing after upgrade(): that connection has other requests too.
+class Answer : public base::Waiter {
  public:
   // Once, before the body.
   virtual void begin(int status, const std::map<std::string, std::string>& headers) = 0;
@@ -73,6 +76,7 @@ class Answer : public Waiter {
   virtual void mark_read_only() {}
 };
 
+using SharedAnswer = std::shared_ptr<Answer>;  // by the server and the handler
 // Called on the loop of the server: it must return at once and answer later, also from another thread.
 using Handler = std::function<void(Request, std::shared_ptr<Answer>)>;
 

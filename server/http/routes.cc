@@ -1,59 +1,58 @@
 // The table of routes; see server/http/routes.h.
 #include "server/http/routes.h"
 
+#include <algorithm>
+#include <optional>
+#include <set>
 #include <utility>
 
-#include "base/check.h"
-
 namespace http {
+namespace {
 
-Routes::Route& Routes::route_at(const std::string& method, const std::string& path) {
-  const bool prefix = path.size() >= 2 && path.compare(path.size() - 2, 2, "/*") == 0;
-  Methods& methods = prefix ? below_[path.substr(0, path.size() - 1)] : exact_[path];
-  return methods[method];
+// Clients of databases may write a slash too many.
+std::string without_spare_slashes(std::string path) {
+  if (!path.starts_with("/db/")) return path;
+  path.erase(std::unique(path.begin(), path.end(), [](char a, char b) { return a == '/' && b == '/'; }), path.end());
+  if (path.back() == '/' && path != "/db/") path.pop_back();
+  return path;
 }
 
-void Routes::add(const std::string& method, const std::string& path, Handler handler, Access access) {
-  Route& route = route_at(method, path);
-  route.handler = std::move(handler);
-  route.access = access;
+// What stands in `path` for the braces of `pattern`; "" if it has none. Nothing: they do not match.
+std::optional<std::string_view> match_path(std::string_view pattern, std::string_view path) {
+  const auto [wanted, given] = std::mismatch(pattern.begin(), pattern.end(), path.begin(), path.end(),
+                                             [](char a, char b) { return a == b && a != '{'; });
+  if (wanted == pattern.end() ? given != path.end() : *wanted != '{') return std::nullopt;
+  const std::string_view rest(given, path.end());
+  if (wanted == pattern.end() || pattern.ends_with("...}")) return rest;
+  const std::string_view segment = rest.substr(0, rest.find('/'));
+  if (rest.substr(segment.size()) != pattern.substr(pattern.find('}') + 1)) return std::nullopt;
+  return segment;
 }
 
-void Routes::allow_large_body(const std::string& path) {
-  Route& route = route_at("POST", path);
-  CHECK(route.handler != nullptr);
-  route.takes_large_body = true;
-}
+}  // namespace
 
-void Routes::add_in_front(const std::string& method, const std::string& path, Take take) {
-  const Found behind = find(method, path);
-  CHECK(behind.handler != nullptr);
-  Handler both = [take = std::move(take), next = *behind.handler](Request request, std::shared_ptr<Answer> answer) {
-    if (!take(request, answer)) next(std::move(request), std::move(answer));
-  };
-  add(method, path, std::move(both), behind.access);
-}
-
-const Routes::Methods* Routes::methods_of(const std::string& path) const {
-  if (const auto found = exact_.find(path); found != exact_.end()) return &found->second;
-  for (std::size_t end = path.rfind('/'); end != std::string::npos;
-       end = end == 0 ? std::string::npos : path.rfind('/', end - 1))
-    if (const auto found = below_.find(path.substr(0, end + 1)); found != below_.end()) return &found->second;
-  return nullptr;
-}
-
-Routes::Found Routes::find(const std::string& method, const std::string& path) const {
-  Found out;
-  const Methods* const methods = methods_of(path);
-  if (methods == nullptr) return out;
-  for (const auto& [name, route] : *methods) {
-    out.allowed += (out.allowed.empty() ? "" : ", ") + name;
-    if (name == "GET") out.allowed += ", HEAD";
-    if (name != method && !(name == "GET" && method == "HEAD")) continue;
-    out.handler = &route.handler;
-    out.access = route.access;
-    out.takes_large_body = route.takes_large_body;
+void Routes::add(Route route) {
+  if (const std::size_t open = route.path.find('['); open != std::string::npos) {
+    rows_.emplace_back(route).path.erase(open, route.path.find(']') + 1 - open);
+    std::erase_if(route.path, [](char letter) { return letter == '[' || letter == ']'; });
   }
+  rows_.push_back(std::move(route));
+}
+
+Routes::Found Routes::find(std::string_view method, const std::string& path) const {
+  const std::string plain = without_spare_slashes(path);
+  std::set<std::string_view> methods;
+  bool is_literal = false;  // a row has exactly this path, so later patterns do not count
+  for (const Route& route : rows_) {
+    const auto part = match_path(route.path, plain);
+    if (!part || (is_literal && route.path != path)) continue;
+    if (route.method == (method == "HEAD" ? "GET" : method))
+      return {&route, route.access.check, std::string(*part), ""};
+    is_literal = route.path == path;
+    methods.insert(route.method == "GET" ? "GET, HEAD" : std::string_view(route.method));
+  }
+  Found out;
+  for (const std::string_view name : methods) out.allowed.append(out.allowed.empty() ? "" : ", ").append(name);
   return out;
 }
 

@@ -15,12 +15,12 @@
 #include "node/key_values.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
-#include "server/api/sql/sql_router.h"
 #include "server/changes/feeds.h"
 #include "server/service/attached_writers.h"
 #include "server/service/backup/backups.h"
 #include "server/service/kv_put.h"
 #include "server/service/shared_service.h"
+#include "server/sql/sql_router.h"
 
 namespace server {
 namespace {

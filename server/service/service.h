@@ -19,9 +19,11 @@
 namespace changes {
 class Feeds;
 }
-namespace http {
+namespace sql {
 class SqlRouter;
 class SqlWatch;
+}  // namespace sql
+namespace http {
 class Warnings;
 }  // namespace http
 
@@ -43,13 +45,12 @@ using Answered = std::function<void(base::Result<base::Bytes>)>;
 // What serve() needs. All of it must outlive every answer.
 struct Service {
   node::Node& node;
-  exec::Scratch& scratch;
-  http::SqlRouter& router;
+  sql::SqlRouter& router;
   AttachedWriters& writers;
   Backups& backups;
   std::function<ApiAddress()> api;  // as it is now
   const std::string& raft_trouble;  // server/start/own_name.h
-  const http::SqlWatch& watch;
+  const sql::SqlWatch& watch;
   const changes::Feeds& feeds;
   const http::Warnings& warnings;
   ClusterActivity& activity;

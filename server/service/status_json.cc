@@ -11,9 +11,9 @@
 #include "base/version.h"
 #include "node/key_values.h"
 #include "server/api/admin/warnings.h"
-#include "server/api/sql/sql_watch.h"
 #include "server/service/backup/backups.h"
 #include "server/service/service.h"
+#include "server/sql/sql_watch.h"
 
 namespace server {
 namespace {
@@ -68,8 +68,8 @@ Json settings_of(const node::Config& config) {
 }
 
 // Statements that cannot be interrupted: that of the executor, and those of HTTP clients.
-void add_unending(Json& json, std::optional<node::BlockedStatus> blocked, const http::SqlWatch& watch) {
-  for (const http::SqlWatch::Runaway& runaway : watch.runaways()) {
+void add_unending(Json& json, std::optional<node::BlockedStatus> blocked, const sql::SqlWatch& watch) {
+  for (const sql::SqlWatch::Runaway& runaway : watch.runaways()) {
     json["runaways"].push_back({{"database", runaway.database},
                                 {"user", runaway.user},
                                 {"sql", runaway.sql},

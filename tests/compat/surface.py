@@ -155,7 +155,7 @@ class Surface:
         paths = set(known) | set(re.findall(r"^  (/\S*):", page_of(address, "/openapi.yaml"), re.M)) | {"/"}
         with open(self.library + "-core.so", "rb") as library:
             texts = re.findall(rb"\0(/[a-z][a-z0-9/-]{0,40}[a-z0-9]|v\d[a-z-]*/[a-z]+)(?=\0)", library.read())
-        paths |= {"/" + text.decode().lstrip("/") for text in texts}
+        paths |= {"/" + text.decode().lstrip("/") for text in texts} - {"/v3-protobuf"}  # its route only refuses
         paths |= {"/db/{name}/" + named[1] for path in paths if (named := re.fullmatch(r"/(?:db/|(?=v\d))([a-z][a-z0-9/-]*)", path))}
         for path in sorted(paths):
             target = re.sub(r"\{\w+\}", "hiqlite.db", path)

@@ -68,18 +68,21 @@ TEST(SqlOutline, TransactionControl_IsFoundOnlyWhereAStatementBegins) {
   EXPECT_FALSE(has_transaction_control("CREATE TRIGGER r AFTER INSERT ON t BEGIN SELECT RAISE(ROLLBACK, 'x'); END"));
 }
 
-TEST(SqlOutline, SurelyReads_IsFalseForEveryWayToWrite) {
-  for (const char* const sql :
-       {"", "with c as (select 'into') select replace(a, 1, 2) from c; VALUES (1)", "BEGIN; ROLLBACK",
-        "SELECT hql_cache_get(1, 2) FROM hql_databases", "PRAGMA main.integrity_check"})
-    EXPECT_TRUE(surely_reads(sql, CommitIs::kWrite)) << sql;
+TEST(SqlOutline, Effect_IsReadsForNoWayToWrite) {
+  for (const char* const sql : {"", "with c as (select 'into') select replace(a, 1, 2) from c; VALUES (1)",
+                                "BEGIN; ROLLBACK", "SELECT hql_cache_get(1, 2) FROM hql_databases",
+                                "PRAGMA main.integrity_check", "SELECT :update, @into, $delete"})
+    EXPECT_EQ(effect_of(sql), SqlEffect::kReads) << sql;
+  for (const char* const sql : {"COMMIT", "BEGIN; SELECT 1; END; SELECT 2", "RELEASE s"})
+    EXPECT_EQ(effect_of(sql), SqlEffect::kCommits) << sql;
+  for (const char* const sql : {"SELECT [hql_notify] /**/ (1, 2)", "SELECT optimize(f) FROM f; COMMIT",
+                                "PRAGMA user_version = 1", "CREATE TEMP TABLE t(a)", "EXPLAIN DELETE FROM t"})
+    EXPECT_EQ(effect_of(sql), SqlEffect::kUnknown) << sql;
   for (const char* const sql :
        {"SELECT 1; DROP TABLE t", "WITH c AS (SELECT 1) REPLACE INTO t SELECT 1", "WITH c AS (SELECT 1) delete FROM t",
-        "WITH c AS (SELECT 1) UPDATE t SET a = 1", "SELECT [hql_notify] /**/ (1, 2)", "SELECT optimize(f) FROM f",
-        "PRAGMA user_version = 1", "VACUUM"})
-    EXPECT_FALSE(surely_reads(sql, CommitIs::kRead)) << sql;
-  EXPECT_TRUE(surely_reads("COMMIT", CommitIs::kRead));
-  EXPECT_FALSE(surely_reads("COMMIT", CommitIs::kWrite));
+        "WITH c AS (SELECT 1) UPDATE t SET a = optimize(1)", "SELECT hql_notify(1, 2)",
+        "EXPLAIN SELECT 1; DELETE FROM t", "VACUUM"})
+    EXPECT_EQ(effect_of(sql), SqlEffect::kWrites) << sql;
 }
 
 TEST(SqlOutline, Checks_AreFoundInEverySpelling) {

@@ -34,14 +34,15 @@ void fuzz::run(base::ByteView input) {
     FUZZ_REQUIRE(exec::verb_of(commented) == verb);
     FUZZ_REQUIRE(exec::is_blank(commented) == exec::is_blank(sql));
     FUZZ_REQUIRE(exec::has_transaction_control(commented) == control);
-    FUZZ_REQUIRE(exec::may_only_read(commented) == exec::may_only_read(sql));
+    FUZZ_REQUIRE(exec::effect_of(commented) == exec::effect_of(sql));
     FUZZ_REQUIRE(exec::is_optimize(commented) == exec::is_optimize(sql));
     FUZZ_REQUIRE(exec::lookup_in_index(commented) == exec::lookup_in_index(sql));
     FUZZ_REQUIRE(exec::count_statements(commented) == exec::count_statements(sql));
   }
   FUZZ_REQUIRE(exec::has_transaction_control("SELECT ';';" + sql) == control);
   FUZZ_REQUIRE(control || verb != exec::Verb::kRollback);
-  FUZZ_REQUIRE(!exec::surely_reads(sql, exec::CommitIs::kRead) || !exec::surely_writes(sql));
+  FUZZ_REQUIRE(exec::effect_of(sql) >= exec::SqlEffect::kUnknown || exec::verb_of(sql) < exec::Verb::kChangeRows ||
+               exec::verb_of(sql) > exec::Verb::kDrop);
   FUZZ_REQUIRE(exec::outline_of(sql, 40).size() <= 40);
   check_up_part(sql);
   FUZZ_CANARY(exec::count_statements(sql) > 3);

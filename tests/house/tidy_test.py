@@ -94,6 +94,7 @@ class Tidy(unittest.TestCase):
         for path, name in [("base/a.cc", "raft/core.h"), ("raft/a.cc", "wal/log.h"), ("wal/a.h", "node/node.h"), ("vfs/a.cc", "raft/core.h"),
                            ("net/a.cc", "pages/tx.h"), ("node/a.cc", "exec/request.h"), ("exec/a.cc", "ext/entry.h"), ("ext/a.cc", "cli/run.h"),
                            ("ext/a.cc", "tests/x.h"), ("server/a.cc", "ext/runtime.h"), ("server/api/sql/a.cc", "server/service/service.h"),
+                           ("server/sql/a.cc", "server/http/request.h"),
                            ("server/changes/a.cc", "server/http/request.h"), ("server/http/auth/a.cc", "exec/request.h"),
                            ("server/backup/s3/a.cc", "server/changes/feed.h"), ("node/write/a.cc", "client/rpc/call.h")]:
             lines = ["#pragma once", f'#include "{name}"']
@@ -106,7 +107,7 @@ class Tidy(unittest.TestCase):
             self.assertEqual(any(": folder: " in finding for finding in findings), reported)
 
     def test_Include_OfLowerFolder_IsNot(self):
-        self.assert_clean("server/service/a.cc", '#include "server/api/sql/sql_watch.h"', '#include "server/start/secrets.h"')
+        self.assert_clean("server/service/a.cc", '#include "server/sql/sql_watch.h"', '#include "server/start/secrets.h"')
         self.assert_clean("vfs/a.cc", '#include "pages/tx.h"', '#include "base/sqlite.h"', '#include "vfs/b.h"')
         self.assert_clean("node/a.cc", '#include "raft/core.h"', '#include "vfs/gate.h"')
         self.assert_clean("ext/a.cc", '#include "node/node.h"', "#include <unistd.h>")

@@ -4,12 +4,12 @@
 #include <unwind.h>
 
 #include <algorithm>
-#include <cstring>
 #include <initializer_list>
 #include <optional>
 
 #include "base/text/ascii.h"
 #include "base/text/c_locale.h"
+#include "base/text/sql_token.h"
 
 namespace vfs {
 namespace {
@@ -71,17 +71,8 @@ std::optional<CommitCaller> running_writer(sqlite3* db) {
 }  // namespace
 
 const char* skip_space(const char* sql) {
-  for (;;) {
-    sql += std::strspn(sql, " \t\n\f\r");
-    if (sql[0] == '-' && sql[1] == '-') {
-      sql += std::strcspn(sql, "\n");
-    } else if (sql[0] == '/' && sql[1] == '*') {
-      const char* const end = std::strstr(sql + 2, "*/");
-      sql = end != nullptr ? end + 2 : sql + std::strlen(sql);
-    } else {
-      return sql;
-    }
-  }
+  if (*sql >= 'A' && *sql <= 'z') return sql;  // the usual case must not measure a long text
+  return base::without_leading_space(sql).data();
 }
 
 bool begins_with(const char* sql, std::string_view keyword) {
@@ -118,7 +109,9 @@ CommitCaller running_commit_statement(sqlite3* db) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     const char* sql = sqlite3_stmt_busy(at) != 0 ? sqlite3_sql(at) : nullptr;
     if (sql == nullptr) continue;
-    for (sql = skip_space(sql); *sql == ';';) sql = skip_space(sql + 1);
+    std::string_view text = base::without_leading_space(sql);
+    while (text.starts_with(';')) text = base::without_leading_space(text.substr(1));
+    sql = text.data();
     if (begins_with(sql, "RELEASE")) return CommitCaller::kRelease;
     if (begins_with(sql, "COMMIT") || begins_with(sql, "END")) caller = CommitCaller::kCommit;
   }

@@ -20,7 +20,6 @@ namespace http {
 namespace {
 
 using base::Json;
-using SharedAnswer = std::shared_ptr<Answer>;
 
 constexpr base::Micros kTimeout = 10 * base::kSecond;  // without the parameter `timeout`
 constexpr char kText[] = "text/plain; charset=utf-8";
@@ -69,40 +68,6 @@ bool waits_for_later_pods(const node::Config& config, const node::NodeStatus& st
   return !status.missing.empty() && status.missing.front() > status.node_id;
 }
 
-void ready(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  const node::NodeStatus status = view.node.status();
-  if (waits_for_later_pods(view.node.config(), status)) return health(request, *answer, status, true);
-  const BackupHealth backups = view.backups();
-  if (status.state != "healthy" || !backups.restoring)
-    return health(request, *answer, status, status.state == "healthy");
-  // The error itself names folders and servers, and this answer is public.
-  const char* const why =
-      backups.failing ? "backup_restore has failed: `backup.error` in the status says why"
-      : status.data_source
-          ? "the cluster waits for its first data, from a backup or an import: `backup` in the status says from where"
-          : "the databases are being restored from a backup: `backup` in the leader's status says how far it is";
-  send_json(request, *answer, 503,
-            {{"status", "unavailable"}, {"state", "restoring"}, {"leader", status.role == "leader"}, {"error", why}});
-}
-
-// rqlite's text: a line for each thing that is well, and one for the first that is not.
-void readyz(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  node::Node& node = view.node;
-  const node::NodeStatus status = node.status();
-  if (status.state == "stalled") return answer->send(503, kText, "[+]node not ok: " + trouble_of(status));
-  if (request.has("noleader")) return answer->send(200, kText, "[+]node ok");
-  if (!knows_leader(status)) return answer->send(503, kText, "[+]node ok\n[+]leader does not exist");
-  if (!view.backups().is_ready(status.state))
-    return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
-  const std::string good = "[+]node ok\n[+]leader ok\n[+]store ok";
-  if (!request.has("sync")) return answer->send(200, kText, good + "\n[+]db ok");
-  node.barrier(node.now() + duration_of(request, "timeout", kTimeout),
-               [answer, good](const base::Result<base::Index>& index) {
-                 if (index) return answer->send(200, kText, good + "\n[+]sync ok\n[+]db ok");
-                 answer->send(503, kText, good + "\n[+]sync " + base::to_string(index.error()));
-               });
-}
-
 // As that node has reported it. Empty while it is not connected.
 std::string version_of_peer(const node::Node& node, base::NodeId id) {
   const Json vitals = base::read_json_or_discard(node.peer_vitals()[id]);
@@ -128,80 +93,12 @@ Json node_json(const NodeView& view, const node::NodeStatus& status, const node:
           {"time_s", std::to_string(took) + "µs"}};
 }
 
-void nodes(const NodeView& view, const Request& request, Answer& answer) {
-  const base::Micros began = base::posix_env().now();
-  const node::NodeStatus status = view.node.status();
-  const bool as_list = request.parameter("ver") == "2";
-  Json all = as_list ? Json::array() : Json::object();
-  for (const node::MemberStatus& member : status.members) {
-    if (member.role != "voter" && !request.has("nonvoters")) continue;
-    Json one = node_json(view, status, member, began);
-    if (as_list)
-      all.push_back(std::move(one));
-    else
-      all[std::to_string(member.id.value)] = std::move(one);
-  }
-  if (as_list) all = Json::object({{"nodes", all}});
-  send_json(request, answer, 200, all);
-}
-
-void leader(const NodeView& view, const Request& request, Answer& answer) {
-  const base::Micros began = base::posix_env().now();
-  const node::NodeStatus status = view.node.status();
-  for (const node::MemberStatus& member : status.members)
-    if (status.leader_id && member.id == status.leader_id)
-      return send_json(request, answer, 200, node_json(view, status, member, began));
-  send_error(answer, 503, "no leader is known: " + trouble_of(status));
-}
-
 // Of a body {"id": "2"} or {"id": 2}; 0: it is something else.
 base::Result<base::NodeId> id_in(const std::string& text) {
   HQL_ASSIGN(body, base::read_json(text, "body"));
   const Json id = body.is_object() ? body.value("id", Json()) : Json();
   if (id.is_string()) return base::NodeId(std::strtoull(id.get<std::string>().c_str(), nullptr, 10));
   return base::NodeId(id.is_number_unsigned() ? id.get<std::uint64_t>() : 0);
-}
-
-void remove_member(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  const auto given = id_in(request.body);
-  if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
-  const base::NodeId id = *given;
-  if (!id) return send_error(*answer, 400, "the body must be {\"id\": \"<number of a node>\"}; nothing was changed");
-  const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
-  view.node.change_member({node::MemberAct::kRemove, id, "", "", false}, deadline, [answer](const base::Status& done) {
-    if (!done) return send_error(*answer, done.error());
-    answer->send(200, kJson, "{}\n");
-  });
-}
-
-void snapshot(const NodeView& view, const Request&, const SharedAnswer& answer) {
-  view.node.snapshot([answer](const base::Result<base::Index>& index) {
-    if (!index) return send_error(*answer, index.error());
-    answer->send(200, kJson, "{\"index\":" + std::to_string(index->value) + "}\n");
-  });
-}
-
-// rqlite deletes its old snapshot files. A node of ours has none.
-void reap(const NodeView&, const Request& request, const SharedAnswer& answer) {
-  send_json(request, *answer, 200, {{"snapshots_reaped", 0}, {"wals_checkpointed", 0}});
-}
-
-// The body may name the next leader.
-void hand_over(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  base::NodeId to;
-  if (!request.body.empty()) {
-    const auto given = id_in(request.body);
-    if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
-    to = *given;
-    if (!to)
-      return send_error(*answer, 400,
-                        "the body must be empty, or {\"id\": \"<number of a node>\"}; nothing was changed");
-  }
-  const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
-  view.node.transfer_leader(to, deadline, [view, request, answer](const base::Result<base::NodeId>& done) {
-    if (!done) return send_error(*answer, done.error());
-    leader(view, request, *answer);
-  });
 }
 
 // As rqlite names them: a learner is a follower there.
@@ -256,13 +153,6 @@ Json part_of(Json json, const std::string& key) {
   return json;
 }
 
-// They name all databases, caches and users.
-void metrics(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  if (request.caller->confined())
-    return send_error(*answer, 403, "metrics are about all databases, and this user has `databases` of its own");
-  answer->send(200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(view.node, view.server, view.warnings));
-}
-
 Json user_json(const Caller& caller) {
   Json may = Json::array();
   for (const Permission permission :
@@ -296,7 +186,126 @@ void hide_others(Json& json, const Caller& caller) {
     each = caller.user().reaches(each->value("name", "")) ? std::next(each) : databases.erase(each);
 }
 
-void status_of(const NodeView& view, const Request& request, Answer& answer) {
+}  // namespace
+
+void answer_ping(const Request&, const SharedAnswer& answer) { answer->send(200, kText, "pong\n"); }
+
+void answer_health(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  const node::NodeStatus status = view.node.status();
+  const bool is_early = view.node.now() < view.since + view.node.config().health_check_delay_secs * base::kSecond;
+  health(request, *answer, status, knows_leader(status) || (is_early && status.state != "stalled"));
+}
+
+void answer_ready(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  const node::NodeStatus status = view.node.status();
+  if (waits_for_later_pods(view.node.config(), status)) return health(request, *answer, status, true);
+  const BackupHealth backups = view.backups();
+  if (status.state != "healthy" || !backups.restoring)
+    return health(request, *answer, status, status.state == "healthy");
+  // The error itself names folders and servers, and this answer is public.
+  const char* const why =
+      backups.failing ? "backup_restore has failed: `backup.error` in the status says why"
+      : status.data_source
+          ? "the cluster waits for its first data, from a backup or an import: `backup` in the status says from where"
+          : "the databases are being restored from a backup: `backup` in the leader's status says how far it is";
+  send_json(request, *answer, 503,
+            {{"status", "unavailable"}, {"state", "restoring"}, {"leader", status.role == "leader"}, {"error", why}});
+}
+
+// rqlite's text: a line for each thing that is well, and one for the first that is not.
+void answer_readyz(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  node::Node& node = view.node;
+  const node::NodeStatus status = node.status();
+  if (status.state == "stalled") return answer->send(503, kText, "[+]node not ok: " + trouble_of(status));
+  if (request.has("noleader")) return answer->send(200, kText, "[+]node ok");
+  if (!knows_leader(status)) return answer->send(503, kText, "[+]node ok\n[+]leader does not exist");
+  if (!view.backups().is_ready(status.state))
+    return answer->send(503, kText, "[+]node ok\n[+]leader ok\n[+]store not ready");
+  const std::string good = "[+]node ok\n[+]leader ok\n[+]store ok";
+  if (!request.has("sync")) return answer->send(200, kText, good + "\n[+]db ok");
+  node.barrier(node.now() + duration_of(request, "timeout", kTimeout),
+               [answer, good](const base::Result<base::Index>& index) {
+                 if (index) return answer->send(200, kText, good + "\n[+]sync ok\n[+]db ok");
+                 answer->send(503, kText, good + "\n[+]sync " + base::to_string(index.error()));
+               });
+}
+
+void answer_nodes(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  const base::Micros began = base::posix_env().now();
+  const node::NodeStatus status = view.node.status();
+  const bool as_list = request.parameter("ver") == "2";
+  Json all = as_list ? Json::array() : Json::object();
+  for (const node::MemberStatus& member : status.members) {
+    if (member.role != "voter" && !request.has("nonvoters")) continue;
+    Json one = node_json(view, status, member, began);
+    if (as_list)
+      all.push_back(std::move(one));
+    else
+      all[std::to_string(member.id.value)] = std::move(one);
+  }
+  if (as_list) all = Json::object({{"nodes", all}});
+  send_json(request, *answer, 200, all);
+}
+
+void answer_leader(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  const base::Micros began = base::posix_env().now();
+  const node::NodeStatus status = view.node.status();
+  for (const node::MemberStatus& member : status.members)
+    if (status.leader_id && member.id == status.leader_id)
+      return send_json(request, *answer, 200, node_json(view, status, member, began));
+  send_error(*answer, 503, "no leader is known: " + trouble_of(status));
+}
+
+void answer_remove(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  const auto given = id_in(request.body);
+  if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
+  const base::NodeId id = *given;
+  if (!id) return send_error(*answer, 400, "the body must be {\"id\": \"<number of a node>\"}; nothing was changed");
+  const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
+  view.node.change_member({node::MemberAct::kRemove, id, "", "", false}, deadline, [answer](const base::Status& done) {
+    if (!done) return send_error(*answer, done.error());
+    answer->send(200, kJson, "{}\n");
+  });
+}
+
+void answer_snapshot(const NodeView& view, const Request&, const SharedAnswer& answer) {
+  view.node.snapshot([answer](const base::Result<base::Index>& index) {
+    if (!index) return send_error(*answer, index.error());
+    answer->send(200, kJson, "{\"index\":" + std::to_string(index->value) + "}\n");
+  });
+}
+
+// rqlite deletes its old snapshot files. A node of ours has none.
+void answer_reap(const NodeView&, const Request& request, const SharedAnswer& answer) {
+  send_json(request, *answer, 200, {{"snapshots_reaped", 0}, {"wals_checkpointed", 0}});
+}
+
+// The body may name the next leader.
+void answer_transfer(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  base::NodeId to;
+  if (!request.body.empty()) {
+    const auto given = id_in(request.body);
+    if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
+    to = *given;
+    if (!to)
+      return send_error(*answer, 400,
+                        "the body must be empty, or {\"id\": \"<number of a node>\"}; nothing was changed");
+  }
+  const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
+  view.node.transfer_leader(to, deadline, [view, request, answer](const base::Result<base::NodeId>& done) {
+    if (!done) return send_error(*answer, done.error());
+    answer_leader(view, request, answer);
+  });
+}
+
+// They name all databases, caches and users.
+void answer_metrics(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+  if (request.caller->confined())
+    return send_error(*answer, 403, "metrics are about all databases, and this user has `databases` of its own");
+  answer->send(200, "text/plain; version=0.0.4; charset=utf-8", metrics_text(view.node, view.server, view.warnings));
+}
+
+void answer_status(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   const Caller& caller = *request.caller;
   const bool owner = caller.owns();
   Json json = base::read_json_or_discard(view.status());
@@ -314,11 +323,11 @@ void status_of(const NodeView& view, const Request& request, Answer& answer) {
                   {"user", user_json(caller)},
                   {"users", std::move(users)},
                   {"users_error", owner ? login.users().trouble() : ""}};
-  send_json(request, answer, 200, part_of(std::move(json), request.parameter("key")));
+  send_json(request, *answer, 200, part_of(std::move(json), request.parameter("key")));
 }
 
 // The names of all databases that the caller reaches. /status lists only a hundred, because clients poll it.
-void database_names(const NodeView& view, const Request& request, const SharedAnswer& answer) {
+void answer_databases(const NodeView& view, const Request& request, const SharedAnswer& answer) {
   constexpr std::size_t kPageMax = 1000;  // rows that are copied under one lock
   Json names = Json::array();
   for (auto page = view.node.databases({}, kPageMax); !page.empty();
@@ -327,49 +336,6 @@ void database_names(const NodeView& view, const Request& request, const SharedAn
       if (database.image.state != pages::ImageState::kDropped && request.caller->user().reaches(database.name))
         names.push_back(database.name);
   send_json(request, *answer, 200, Json::object({{"databases", std::move(names)}}));
-}
-
-}  // namespace
-
-void add_node_routes(Routes& routes, const NodeView& view) {
-  using Work = std::function<void(const NodeView&, const Request&, const SharedAnswer&)>;
-  const auto open = [&](const char* path, const Work& work) {
-    const Handler handler = [view, work](const Request& request, const SharedAnswer& answer) {
-      work(view, request, answer);
-    };
-    routes.add("GET", path, handler, Access::kPublic);
-  };
-  const auto add = [&](const char* method, const char* path, Permission permission, const Work& work) {
-    const Handler handler = [view, permission, work](const Request& request, const SharedAnswer& answer) {
-      if (const auto refusal = admit(request, permission)) return send_refusal(*answer, *refusal);
-      work(view, request, answer);
-    };
-    routes.add(method, path, handler, Access::kAsks);
-  };
-  open("/ping",
-       [](const NodeView&, const Request&, const SharedAnswer& answer) { answer->send(200, kText, "pong\n"); });
-  const base::Micros checked_from = view.node.now() + view.node.config().health_check_delay_secs * base::kSecond;
-  open("/health", [checked_from](const NodeView& of, const Request& request, const SharedAnswer& answer) {
-    const node::NodeStatus status = of.node.status();
-    health(request, *answer, status,
-           knows_leader(status) || (of.node.now() < checked_from && status.state != "stalled"));
-  });
-  open("/ready", ready);
-  open("/readyz", readyz);
-  for (const char* path : {"/status", "/debug/vars"})  // rqlite's shell asks for both
-    add("GET", path, Permission::kStatus, [](const NodeView& of, const Request& request, const SharedAnswer& answer) {
-      status_of(of, request, *answer);
-    });
-  add("GET", "/nodes", Permission::kStatus,
-      [](const NodeView& of, const Request& request, const SharedAnswer& answer) { nodes(of, request, *answer); });
-  add("GET", "/leader", Permission::kStatus,
-      [](const NodeView& of, const Request& request, const SharedAnswer& answer) { leader(of, request, *answer); });
-  add("GET", "/databases", Permission::kStatus, database_names);
-  add("GET", "/metrics", Permission::kStatus, metrics);
-  add("POST", "/leader", Permission::kLeaderOps, hand_over);
-  add("POST", "/snapshot", Permission::kSnapshot, snapshot);
-  add("POST", "/reap", Permission::kSnapshot, reap);
-  add("DELETE", "/remove", Permission::kRemove, remove_member);
 }
 
 }  // namespace http

@@ -9,7 +9,6 @@
 #include "server/api/admin/backup_health.h"
 #include "server/api/admin/vitals.h"
 #include "server/api/admin/warnings.h"
-#include "server/http/routes.h"
 #include "server/http/server.h"
 
 namespace http {
@@ -22,8 +21,21 @@ struct NodeView {
   const Vitals& vitals;
   const Warnings& warnings;
   std::function<BackupHealth()> backups;  // any thread
+  base::Micros since = node.now();        // it serves clients
 };
 
-void add_node_routes(Routes& routes, const NodeView& view);
+void answer_ping(const Request& request, const SharedAnswer& answer);
+void answer_health(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_ready(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_readyz(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_nodes(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_leader(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_remove(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_snapshot(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_reap(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_transfer(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_metrics(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_status(const NodeView& view, const Request& request, const SharedAnswer& answer);
+void answer_databases(const NodeView& view, const Request& request, const SharedAnswer& answer);
 
 }  // namespace http

@@ -188,30 +188,19 @@ void Vitals::describe(base::NodeId id, Json& member) const {
   member["disk_free_bytes"] = size(known ? found->second.disk_free : 0);
 }
 
-void Vitals::history(const Request& request, Answer& answer) const {
+void Vitals::history(const Request& request, const SharedAnswer& answer) const {
+  if (request.caller->confined())
+    return send_error(*answer, 403, "these numbers are about all databases, and this user has `databases` of its own");
   const std::string wanted = request.parameter("node");
   const base::NodeId id = wanted.empty() ? node_.self().id : base::NodeId(std::strtoull(wanted.c_str(), nullptr, 10));
   const auto found = nodes_.find(id);
   if (found == nodes_.end())
-    return send_error(answer, 404, "nothing was heard of node \"" + wanted + "\" in the last hour");
+    return send_error(*answer, 404, "nothing was heard of node \"" + wanted + "\" in the last hour");
   const std::string after = request.parameter("after");
-  answer.send(
+  answer->send(
       200, kJson,
       "{\"node\":" + std::to_string(id.value) + ",\"names\":" + base::dump_json(Json(kSeries)) + ",\"points\":" +
           found->second.history.json(after.empty() ? INT64_MIN : std::strtoll(after.c_str(), nullptr, 10)) + "}\n");
-}
-
-void Vitals::add_routes(Routes& routes) {
-  routes.add(
-      "GET", "/history",
-      [this](const Request& request, const std::shared_ptr<Answer>& answer) {
-        if (const auto refusal = admit(request, Permission::kStatus)) return send_refusal(*answer, *refusal);
-        if (request.caller->confined())
-          return send_error(*answer, 403,
-                            "these numbers are about all databases, and this user has `databases` of its own");
-        history(request, *answer);
-      },
-      Access::kAsks);
 }
 
 }  // namespace http

@@ -17,7 +17,6 @@
 #include "server/api/admin/history.h"
 #include "server/api/admin/warnings.h"
 #include "server/http/answer_times.h"
-#include "server/http/routes.h"
 #include "server/http/server.h"
 
 namespace http {
@@ -35,7 +34,7 @@ class Vitals {
   static void tell_briefly(node::Node& node, const Warnings& warnings);
 
   void tick();
-  void add_routes(Routes& routes);
+  void history(const Request& request, const SharedAnswer& answer) const;
   // Adds to an entry of `members` in /status what that node says of itself.
   void describe(base::NodeId id, base::Json& member) const;
 
@@ -56,7 +55,6 @@ class Vitals {
   Moment look(const node::NodeStatus& status, base::Micros now);
   std::string own_word(const Readings& readings, base::Micros now);
   void hear(base::NodeId from, const std::string& word);
-  void history(const Request& request, Answer& answer) const;
 
   node::Node& node_;
   Server& server_;

@@ -2,10 +2,12 @@
 // this node: the page asks for the secret, and sends it with its requests. On the loop of the server.
 #pragma once
 
-#include "server/http/routes.h"
+#include "server/http/request.h"
 
 namespace http {
 
-void add_dashboard_routes(Routes& routes);
+// Serves one of dashboard_files().
+Handler dashboard_file(std::string_view name);
+void redirect_to_dashboard(const Request& request, const SharedAnswer& answer);
 
 }  // namespace http

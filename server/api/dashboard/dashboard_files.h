@@ -1,4 +1,4 @@
-// The files of server/api/dashboard/web/, which scripts/embed.py puts into the binary when it is built. Any thread.
+// The files of server/dashboard/, which scripts/embed.py puts into the binary when it is built. Any thread.
 #pragma once
 
 #include <span>

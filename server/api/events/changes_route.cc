@@ -20,8 +20,7 @@ using changes::TableNames;
 
 Result<std::optional<Index>> position_of(const Request& request) {
   std::string text = request.parameter("from");
-  if (const auto last = request.headers.find("last-event-id"); text.empty() && last != request.headers.end())
-    text = last->second;
+  if (text.empty()) text = request.header("last-event-id");
   if (text.empty()) return std::optional<Index>();
   std::uint64_t number = 0;
   const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -43,24 +42,21 @@ TableNames names_in(const std::string& list) {
 
 }  // namespace
 
-void add_changes_route(Routes& routes, node::Node& node, changes::Feeds& feeds) {
-  const Handler handler = [&node, &feeds](const Request& request, const std::shared_ptr<Answer>& answer) {
-    const std::string database = request.has("db") ? request.parameter("db") : node.config().filename_db;
-    if (const auto valid = pages::valid_database_name(database); !valid)
-      return send_error(*answer, 400, valid.error().message);
-    if (const auto refusal = admit(request, Permission::kQuery, database, 1)) return send_refusal(*answer, *refusal);
-    const Format format = format_of_answer(request);
-    if (request.method == "HEAD") return answer->send(200, EventStream::content_type(format), "");
-    const auto from = position_of(request);
-    if (!from) return send_error(*answer, 400, from.error().message);
-    const auto stream =
-        std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from, format);
-    exec::when_known(node, database, {}, node.now() + node.commit_timeout(),
-                     [&feeds, database, stream](const base::Status& known) {
-                       known ? feeds.listen_from(database, stream) : stream->end(known.error());
-                     });
-  };
-  routes.add("GET", "/changes", handler, Access::kAsks);
+void answer_changes(node::Node& node, changes::Feeds& feeds, const Request& request, const SharedAnswer& answer) {
+  const std::string database = request.has("db") ? request.parameter("db") : node.config().filename_db;
+  if (const auto valid = pages::valid_database_name(database); !valid)
+    return send_error(*answer, 400, valid.error().message);
+  if (const auto refusal = admit(request, request.permission, database, 1)) return send_refusal(*answer, *refusal);
+  const Format format = format_of_answer(request);
+  if (request.method == "HEAD") return answer->send(200, EventStream::content_type(format), "");
+  const auto from = position_of(request);
+  if (!from) return send_error(*answer, 400, from.error().message);
+  const auto stream =
+      std::make_shared<EventStream>(answer, database, names_in(request.parameter("tables")), *from, format);
+  exec::when_known(node, database, {}, node.now() + node.commit_timeout(),
+                   [&feeds, database, stream](const base::Status& known) {
+                     known ? feeds.listen_from(database, stream) : stream->end(known.error());
+                   });
 }
 
 }  // namespace http

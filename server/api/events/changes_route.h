@@ -3,11 +3,11 @@
 
 #include "node/node.h"
 #include "server/changes/feeds.h"
-#include "server/http/routes.h"
+#include "server/http/request.h"
 
 namespace http {
 
 // `node` and `feeds` must outlive the routes.
-void add_changes_route(Routes& routes, node::Node& node, changes::Feeds& feeds);
+void answer_changes(node::Node& node, changes::Feeds& feeds, const Request& request, const SharedAnswer& answer);
 
 }  // namespace http

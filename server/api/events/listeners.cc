@@ -10,11 +10,11 @@
 #include "base/text/json_writer.h"
 #include "server/http/auth/caller.h"
 #include "server/http/reply.h"
+#include "server/sql/context.h"
 
 namespace http {
 namespace {
 
-constexpr std::string_view kPath = "/topics/";
 // Connections of other processes have small numbers (net/local/local_server.h).
 constexpr std::uint64_t kOfThisProcess = std::uint64_t{1} << 63;
 
@@ -47,7 +47,7 @@ void Listeners::begin(const std::string& topic, const std::string& user, const s
     if (stopped_ || all_.size() >= kCountMax)
       return send_error(
           *answer, 503,
-          stopped_ ? kStopping : std::to_string(kCountMax) + " clients listen at this node, which is the limit");
+          stopped_ ? sql::kStopping : std::to_string(kCountMax) + " clients listen at this node, which is the limit");
     all_[id] = listener;
   }
   node_.listen(listener->connection, topic, [this, id, listener, answer](const base::Status& listens) {
@@ -139,23 +139,16 @@ void Listeners::tick() {
 void Listeners::stop() {
   const base::MutexLock lock(mutex_);
   stopped_ = true;
-  while (!all_.empty()) close(Shared(all_.begin()->second), kStopping);
+  while (!all_.empty()) close(Shared(all_.begin()->second), sql::kStopping);
 }
 
-void Listeners::add_routes(Routes& routes) {
-  routes.add(
-      "GET", std::string(kPath) + "*",
-      [this](const Request& request, const std::shared_ptr<Answer>& answer) {
-        if (request.caller->confined())
-          return send_error(*answer, 403,
-                            "messages are of the whole cluster, and this user has `databases` of its own");
-        if (const auto refusal = admit(request, Permission::kQuery)) return send_refusal(*answer, *refusal);
-        const std::string topic = request.path.substr(kPath.size());
-        const std::string& user = request.caller->user().name;
-        if (request.has("listener")) return next(request.parameter("listener"), topic, user, answer);
-        begin(topic, user, answer);
-      },
-      Access::kAsks);
+void Listeners::take(const Request& request, const SharedAnswer& answer) {
+  if (request.caller->confined())
+    return send_error(*answer, 403, "messages are of the whole cluster, and this user has `databases` of its own");
+  if (const auto refusal = admit(request, request.permission)) return send_refusal(*answer, *refusal);
+  const std::string& user = request.caller->user().name;
+  if (request.has("listener")) return next(request.parameter("listener"), request.path_part, user, answer);
+  begin(request.path_part, user, answer);
 }
 
 }  // namespace http

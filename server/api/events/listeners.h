@@ -12,7 +12,7 @@
 
 #include "base/mutex.h"
 #include "node/node.h"
-#include "server/http/routes.h"
+#include "server/http/request.h"
 
 namespace http {
 
@@ -28,7 +28,7 @@ class Listeners {
 
   // `node` outlives this object, and this object every answer of the node.
   explicit Listeners(node::Node& node) : node_(node) {}
-  void add_routes(Routes& routes);
+  void take(const Request& request, const SharedAnswer& answer);
   // Now and then: ends what waits too long.
   void tick();
   // Answers those that wait: the node is about to stop. Later requests are refused.

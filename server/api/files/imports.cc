@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/error_facts.h"
 #include "base/log.h"
 #include "base/text/json.h"
 #include "exec/transfer/gunzip.h"
@@ -64,9 +65,7 @@ class ProgressLines {
 };
 
 base::Status check_media_type(const Request& request) {
-  const auto type = request.headers.find("content-type");
-  if (type == request.headers.end() ||
-      (!type->second.starts_with("multipart/") && format_of_body(request) != Format::kMessagePack))
+  if (!request.header("content-type").starts_with("multipart/") && format_of_body(request) != Format::kMessagePack)
     return {};
   return base::make_error(base::Code::kArgument,
                           "the body must be the file itself, not a form or MessagePack; with curl, use -X POST -T "
@@ -91,8 +90,7 @@ base::Result<std::vector<std::string>> tables_wanted(const Request& request) {
   return list.get<std::vector<std::string>>();
 }
 
-base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answers, transfer::Import job,
-                                         const transfer::Supervisor& supervisor) {
+base::Result<transfer::Report> import_of(FileCall& call, transfer::Import job, const transfer::Supervisor& supervisor) {
   const node::Config& config = call.node.config();
   HQL_TRY(check_media_type(call.request));
   if (job.is_sql_or_file && call.request.has("preview"))
@@ -121,8 +119,8 @@ base::Result<transfer::Report> import_of(FileCall& call, const KeptAnswers& answ
     return std::to_string(call.node.database_id(call.place.database).value_or(base::DatabaseId()).value) + " " + once;
   };
   if (!once.empty()) {
-    job.answers.find = [&] { return answers.find(key()); };
-    job.answers.keep = [&](sqlite3* db, base::Bytes answer) { return answers.keep(db, key(), std::move(answer)); };
+    job.answers.find = [&] { return call.answers.find(key()); };
+    job.answers.keep = [&](sqlite3* db, base::Bytes answer) { return call.answers.keep(db, key(), std::move(answer)); };
   }
   return transfer::run_import(job, supervisor);
 }
@@ -146,7 +144,7 @@ void list_tables(FileCall& call) {
 
 }  // namespace
 
-void answer_import(FileCall& call, const KeptAnswers& answers) {
+void answer_import(FileCall& call) {
   transfer::Import job;
   job.allow = [&call](transfer::Format format) -> base::Status {
     const Caller& caller = *call.request.caller;
@@ -160,7 +158,7 @@ void answer_import(FileCall& call, const KeptAnswers& answers) {
     supervisor.progress = [&progress](const char* step, std::uint64_t done, std::uint64_t total) {
       progress.add(step, done, total);
     };
-  const auto report = import_of(call, answers, std::move(job), supervisor);
+  const auto report = import_of(call, std::move(job), supervisor);
   if (call.request.has("progress"))
     return progress.end(report ? transfer::json_of(*report) + "\n" : error_body(base::to_string(report.error())));
   if (!report) return send_error(*call.answer, report.error());
@@ -169,7 +167,7 @@ void answer_import(FileCall& call, const KeptAnswers& answers) {
   output.end();
 }
 
-void answer_load(FileCall& call, const KeptAnswers& answers) {
+void answer_load(FileCall& call) {
   if (call.request.has("tables") && call.request.parameter("tables").empty()) return list_tables(call);
   const base::Micros began = call.node.now();
   transfer::Import job;
@@ -179,10 +177,10 @@ void answer_load(FileCall& call, const KeptAnswers& answers) {
     is_text = format != transfer::Format::kSqlite;
     return base::ok();
   };
-  const auto report = import_of(call, answers, std::move(job), call.supervisor());
+  const auto report = import_of(call, std::move(job), call.supervisor());
   // Of chosen tables, a statement can fail too; one of the file itself has no line.
   const bool has_failed =
-      !report && report.error().code == base::Code::kSql && (is_text || report.error().message.starts_with("line "));
+      !report && report.error().code == base::Code::kSql && (is_text || base::facts_of(report.error()).line != 0);
   if (!report && !has_failed) return send_error(*call.answer, report.error());
   SqlOutput output(call.answer, call.options.pretty ? Layout::kPretty : Layout::kCompact, SqlOutput::Flow::kNever);
   output.begin_object().key("results").begin_array();

@@ -1,18 +1,16 @@
 // See api.h. A request goes through these steps:
-//   begin    on the server's loop: the database and how fresh reads are; a large body is parsed by another thread
+//   take     on the server's loop: the database and how fresh reads are; a large body is parsed by another thread
 //   execute  when it is one write: the leader runs it, and that is all
 //   look     waits, without a thread, until this node knows a database that another one has just created
 //   serve    on the thread of the stream
 #include "server/api/hrana/api.h"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/release.h"
 #include "exec/submit.h"
-#include "pages/tx.h"
 #include "server/api/hrana/requests.h"
 #include "server/api/hrana/results.h"
 #include "server/api/hrana/single_write.h"
@@ -29,14 +27,6 @@ constexpr std::size_t kParsedOnLoop = 16 << 10;    // bytes of JSON: some ten mi
 constexpr std::size_t kWrittenOnLoop = 64 << 10;   // bytes of results
 constexpr char kPlainJson[] = "application/json";  // its clients compare the whole header
 
-constexpr std::string_view kActions[] = {"v1/execute", "v1/batch", "v2/pipeline", "v3/pipeline", "v3/cursor"};
-constexpr std::string_view kVersions[] = {"v2", "v3"};
-
-template <std::size_t Count>
-bool is_in(const std::string_view (&names)[Count], std::string_view name) {
-  return std::find(std::begin(names), std::end(names), name) != std::end(names);
-}
-
 void send_trouble(Answer& answer, const base::Error& error) {
   answer.send(status_of(error), kPlainJson, error_json(error));
 }
@@ -44,31 +34,6 @@ void send_trouble(Answer& answer, const base::Error& error) {
 // A client that sees this code begins a new stream.
 void send_expired(Answer& answer, const base::Error& error) {
   answer.send(410, kPlainJson, error_json(error, "STREAM_EXPIRED"));
-}
-
-void say_version(const std::string& action, Answer& answer) {
-  if (is_in(kVersions, action)) return answer.send(200, "text/plain", "Hrana over HTTP, JSON\n");
-  send_trouble(answer, base::make_error(base::Code::kNotFound,
-                                        "Protobuf is not supported: use /v3/pipeline and /v3/cursor, which take JSON"));
-}
-
-// "/db/app.db/v3/pipeline": the database, and "v3/pipeline". A client may write one slash too many.
-std::pair<std::string, std::string> split(const std::string& path) {
-  std::vector<std::string> parts;
-  for (std::size_t at = 0; at < path.size();) {
-    const std::size_t end = std::min(path.find('/', at), path.size());
-    if (end > at) parts.push_back(path.substr(at, end - at));
-    at = end + 1;
-  }
-  if (parts.size() < 3 || parts.size() > 4) return {};
-  return {parts[1], parts.size() == 3 ? parts[2] : parts[2] + "/" + parts[3]};
-}
-
-// The name of a level has whole milliseconds.
-std::string level_of(const SqlOptions& options) {
-  const bool is_tiny =
-      options.level.kind == vfs::ReadLevel::Kind::kBounded && options.level.age_max < base::kMillisecond;
-  return vfs::to_string(is_tiny ? vfs::kLinearizable : options.level);
 }
 
 std::size_t size_in_memory(const Body& body) {
@@ -80,82 +45,40 @@ std::size_t size_in_memory(const Body& body) {
 
 }  // namespace
 
-void Api::add_routes(Routes& routes) {
-  for (const std::string_view action : kActions)
-    routes.add(
-        "POST", "/" + std::string(action),
-        [this, name = std::string(action)](Request request, std::shared_ptr<Answer> answer) {
-          begin(std::move(request), std::move(answer), name);
-        },
-        Access::kAsks);
-  for (const char* const method : {"GET", "POST"})
-    routes.add_in_front(method, "/db/*", [this](Request& request, const std::shared_ptr<Answer>& answer) {
-      return take(request, answer);
-    });
-  // Clients ask for the version before they log in.
-  for (const std::string name : {"v2", "v3", "v3-protobuf"})
-    routes.add(
-        "GET", "/" + name,
-        [name](const Request&, const std::shared_ptr<Answer>& answer) { say_version(name, *answer); }, Access::kPublic);
-  routes.add(
-      "POST", "/v3-protobuf/*", [](const Request&, const std::shared_ptr<Answer>& answer) { say_version("", *answer); },
-      Access::kAsks);
-  routes.allow_large_body("/v3-protobuf/*");
-  for (const std::string_view action : kActions) routes.allow_large_body("/" + std::string(action));
+void answer_version(const Request&, const SharedAnswer& answer) {
+  answer->send(200, "text/plain", "Hrana over HTTP, JSON\n");
 }
 
-bool Api::take(Request& request, const std::shared_ptr<Answer>& answer) {
-  auto [database, action] = split(request.path);
-  if (request.method == "GET" && (is_in(kVersions, action) || action == "v3-protobuf")) {
-    say_version(action, *answer);
-    return true;
-  }
-  if (request.method != "POST" || !is_in(kActions, action)) return false;
-  request.query.emplace("db", database);
-  begin(std::move(request), answer, action);
-  return true;
+void refuse_protobuf(const Request&, const SharedAnswer& answer) {
+  send_trouble(*answer,
+               base::make_error(base::Code::kNotFound,
+                                "Protobuf is not supported: use /v3/pipeline and /v3/cursor, which take JSON"));
 }
 
-void Api::begin(Request request, std::shared_ptr<Answer> answer, const std::string& action) {
-  const auto options = sql_options(request, node_.config().learner_only);
+void Api::take(const char* action, Request request, SharedAnswer answer) {
+  auto options = sql_options(request, node_.config());
   if (!options) return send_trouble(*answer, options.error());
-  const auto call = std::make_shared<Call>();
-  call->action = action;
-  call->answer = std::move(answer);
-  call->wishes.database = options->database.empty() ? node_.config().filename_db : options->database;
-  call->wishes.level = level_of(*options);
-  call->wishes.time_max = options->db_timeout;
-  if (options->timeout > 0) call->wishes.timeout = options->timeout;
-  call->json = std::move(request.body);
-  call->request = std::move(request);
-  if (call->json.size() <= kParsedOnLoop) return parse(call);
-  if (!readers_.run([this, call](SqlConnections&) { parse(call); }, call->request.caller->sharer()))
-    send_trouble(*call->answer, node_is_stopping());
-}
-
-// Who may only read gets a stream that only reads.
-std::optional<Refusal> Api::may_run(Call& call) {
-  std::size_t statements = 0;
-  for (const StreamRequest& request : call.body.requests) statements += request.steps.size();
-  if (auto refusal = admit(call.request, Permission::kQuery, call.wishes.database, statements)) return refusal;
-  const Caller& caller = *call.request.caller;
-  if (const base::Micros most = base::Micros{caller.limits().time_ms} * base::kMillisecond; most != 0)
-    call.wishes.time_max = call.wishes.time_max == 0 ? most : std::min(call.wishes.time_max, most);
-  return std::nullopt;
+  if (options->time_max != 0 && (options->db_timeout == 0 || options->db_timeout > options->time_max))
+    options->db_timeout = options->time_max;
+  const auto call =
+      std::make_shared<Call>(Call{action, std::move(request), std::move(answer), std::move(*options), {}});
+  if (call->request.body.size() <= kParsedOnLoop) return parse(call);
+  router_.run(call->context.sharer, [this, call](sql::SqlConnections&) { parse(call); });
 }
 
 void Api::parse(const Shared& call) {
-  auto body = read_body(call->json);
-  base::release(call->json);
+  auto body = read_body(call->request.body);
+  base::release(call->request.body);
   if (!body) return send_trouble(*call->answer, body.error());
   if (!call->answer->hold(size_in_memory(*body))) return send_trouble(*call->answer, no_room_for_request());
   call->body = std::move(*body);
-  if (const auto refusal = may_run(*call)) return send_refusal(*call->answer, *refusal);
+  const sql::Context& context = call->context;
+  std::size_t statements = 0;
+  for (const StreamRequest& request : call->body.requests) statements += request.steps.size();
+  // Who may only read gets a stream that only reads.
+  if (const auto refusal = admit(call->request, call->request.permission, context.database, statements))
+    return send_refusal(*call->answer, *refusal);
   const Caller& caller = *call->request.caller;
-  const bool may_write = caller.may(Permission::kExecute, call->wishes.database);
-  call->wishes.user = caller.user().name;
-  call->wishes.may_write = may_write;
-  call->wishes.creates = may_write && call->wishes.database == node_.config().filename_db;
   const bool is_one =
       call->body.requests.size() == 1 && call->body.requests.front().kind == StreamRequest::Kind::kBatch;
   if (call->action == "v3/cursor" && !is_one)
@@ -163,7 +86,7 @@ void Api::parse(const Shared& call) {
   if (Statement* const write = single_write(call->body); write != nullptr && call->action != "v3/cursor") {
     const bool ends = call->body.requests.size() > 1 || call->action == "v1/execute";
     // A stream counts the rows, and says why somebody may not write.
-    const bool is_free = may_write && caller.limits().rows == 0 && caller.limits().bytes == 0;
+    const bool is_free = context.may_write && caller.limits().rows == 0 && caller.limits().bytes == 0;
     if (ends && is_free) return execute(call, *write);
   }
   if (call->request.headers.count("idempotency-key") != 0)
@@ -171,17 +94,12 @@ void Api::parse(const Shared& call) {
                         base::make_error(base::Code::kArgument,
                                          "Idempotency-Key cannot be kept for a request that needs a stream; nothing "
                                          "was applied; send it to /db/execute, or without the header"));
-  if (call->wishes.creates || node_.database_id(call->wishes.database)) return run(call);
-  look_for_database(call);
-}
-
-// A stream takes a database for empty when this node does not know it. But it may be on its way from a backup, or another node may have
-// created it a moment ago.
-void Api::look_for_database(const Shared& call) {
-  if (const auto valid = pages::valid_database_name(call->wishes.database); !valid)
-    return send_trouble(*call->answer, valid.error());
-  const base::Micros deadline = node_.now() + call->wishes.timeout.value_or(node_.commit_timeout());
-  exec::when_known(node_, call->wishes.database, {}, deadline, [this, call](const base::Status& known) {
+  const bool creates = context.may_write && context.database == node_.config().filename_db;
+  if (creates || node_.database_id(context.database)) return run(call);
+  // A stream takes a database for empty when this node does not know it. But it may be on its way from a backup, or another node may have
+  // created it a moment ago.
+  const base::Micros deadline = node_.now() + context.timeout_or(node_.commit_timeout());
+  exec::when_known(node_, call->context.database, {}, deadline, [this, call](const base::Status& known) {
     known ? run(call) : send_trouble(*call->answer, known.error());
   });
 }
@@ -193,8 +111,8 @@ void Api::execute(const Shared& call, Statement& write) {
   request.once = *once;
   request.kind = exec::RequestKind::kEach;
   request.foreign_keys = 1;
-  request.own_database = call->request.caller->confined();
-  request.timeout_ms = static_cast<std::uint32_t>(call->wishes.time_max / base::kMillisecond);
+  request.own_database = call->context.sees == exec::Sees::kDatabase;
+  request.timeout_ms = static_cast<std::uint32_t>(call->context.db_timeout / base::kMillisecond);
   request.statements.push_back(std::move(write.source));
   const auto reply_to = [call, &write](const base::Result<node::ExecuteReply>& reply) {
     const base::Result<std::string> result = result_of(write, reply, *call->answer);
@@ -202,21 +120,21 @@ void Api::execute(const Shared& call, Statement& write) {
     if (!result) return send_trouble(*call->answer, result.error());
     call->answer->send(200, kPlainJson, "{\"result\":" + *result + "}");
   };
-  const base::Micros timeout = call->wishes.timeout.value_or(
+  const base::Micros timeout = call->context.timeout_or(
       wait_for_write(call->request, request, std::max(node_.commit_timeout(), kWriterPatience)));
-  exec::submit(node_, scratch_, vfs::this_process(call->request.caller->user().name), call->wishes.database,
-               exec::encode(request), node_.now() + timeout,
-               [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
-                 if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);
-                 if (!call->answer->hold(reply->body.size())) return reply_to(exec::no_room_for_results(*reply));
-                 const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
-                 readers_.run([reply_to, kept](SqlConnections&) { reply_to(*kept); }, call->request.caller->sharer());
-               });
+  router_.submit({vfs::this_process(call->context.user), 0, call->answer, call->context.sharer}, call->context.database,
+                 exec::encode(request), node_.now() + timeout,
+                 [this, call, reply_to](base::Result<node::ExecuteReply> reply) {
+                   if (!reply || reply->body.size() <= kWrittenOnLoop) return reply_to(reply);
+                   if (!call->answer->hold(reply->body.size())) return reply_to(exec::no_room_for_results(*reply));
+                   const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
+                   router_.run(call->context.sharer, [reply_to, kept](sql::SqlConnections&) { reply_to(*kept); });
+                 });
 }
 
 void Api::run(const Shared& call) {
-  const base::Status taken = streams_.run(call->body.baton, call->request.caller->sharer(),
-                                          [this, call](SqlSession& session, const std::string& baton) {
+  const base::Status taken = streams_.run(call->body.baton, call->context.sharer,
+                                          [this, call](sql::SqlSession& session, const std::string& baton) {
                                             return serve(*call, static_cast<Stream&>(session), baton);
                                           });
   if (taken) return;
@@ -229,12 +147,12 @@ base::Task Api::serve(Call& call, Stream& stream, const std::string& baton) {
   if (!call.body.baton.empty() && !stream.is_open())
     return [answer] { send_expired(*answer, base::make_error(base::Code::kNotFound, "this stream was closed")); };
   if (!stream.is_open())
-    if (const auto opened = stream.open(call.wishes); !opened)
+    if (const auto opened = stream.open(call.context); !opened)
       return [answer, why = opened.error()] { send_trouble(*answer, why); };
   if (const auto begun = stream.begin_request(call.request.caller); !begun)
     return [answer, why = begun.error()] { send_expired(*answer, why); };
   std::vector<StreamRequest>& requests = call.body.requests;
-  if (!call.wishes.may_write || only_reads(stream, requests)) answer->mark_read_only();
+  if (!call.context.may_write || only_reads(stream, requests)) answer->mark_read_only();
   if (call.action == "v3/cursor") {
     const auto output =
         std::make_shared<SqlOutput>(answer, Layout::kCompact, SqlOutput::Flow::kWaits, "application/x-ndjson");

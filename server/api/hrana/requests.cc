@@ -156,15 +156,15 @@ void run_cursor(Stream& stream, std::vector<Step>& steps, SqlOutput& output) {
 }
 
 bool only_reads(const Stream& stream, const std::vector<StreamRequest>& requests) {
-  const auto commit = stream.in_transaction() ? exec::CommitIs::kWrite : exec::CommitIs::kRead;
+  const auto harmless = stream.in_transaction() ? exec::SqlEffect::kReads : exec::SqlEffect::kCommits;
   std::set<std::int32_t> seen;  // many steps may name one long text
   for (const StreamRequest& request : requests) {
     if (request.kind == Kind::kCloseSql || request.kind == Kind::kDescribe) continue;
     for (const Step& step : request.steps) {
       const Statement& statement = step.statement;
-      if (!exec::surely_reads(statement.source.sql, commit)) return false;  // also the text of store_sql
+      if (exec::effect_of(statement.source.sql) > harmless) return false;  // also the text of store_sql
       if (!statement.sql_id || !seen.insert(*statement.sql_id).second) continue;
-      if (const auto stored = stream.sql_of(statement); stored && !exec::surely_reads(**stored, commit)) return false;
+      if (const auto stored = stream.sql_of(statement); stored && exec::effect_of(**stored) > harmless) return false;
     }
   }
   return true;

@@ -31,7 +31,7 @@ base::Status check_empty(sqlite3* db) {
 
 }  // namespace
 
-bool StandIn::has_snapshot(const SqlConnection& empty) {
+bool StandIn::has_snapshot(const sql::SqlConnection& empty) {
   return sqlite3_txn_state(empty.db(), "main") != SQLITE_TXN_NONE;
 }
 
@@ -46,7 +46,7 @@ void StandIn::note(sqlite3_stmt* statement) {
   if (sets_something(statement)) setup_.append(sqlite3_sql(statement)).push_back('\0');
 }
 
-base::Status StandIn::hand_over(const SqlConnection& empty, SqlConnection& real) const {
+base::Status StandIn::hand_over(const sql::SqlConnection& empty, sql::SqlConnection& real) const {
   for (std::size_t at = 0; at < setup_.size(); at = setup_.find('\0', at) + 1) {
     HQL_ASSIGN(statement, real.prepare(&setup_[at]));
     // The others have acted while they were compiled.

@@ -5,21 +5,21 @@
 #include <string>
 
 #include "base/result.h"
-#include "server/api/sql/sql_connection.h"
+#include "server/sql/sql_connection.h"
 
 namespace http::hrana {
 
 class StandIn {
  public:
   // Whether the open transaction has read.
-  static bool has_snapshot(const SqlConnection& empty);
+  static bool has_snapshot(const sql::SqlConnection& empty);
 
   // Ask before each statement. kTooLarge: the client must open another stream.
   [[nodiscard]] base::Status has_room() const;
   // After a statement has succeeded on the empty database.
   void note(sqlite3_stmt* statement);
   // Brings `real`, which is new and in a turn, to the state of `empty`. SQLITE_BUSY_SNAPSHOT: the open transaction has read, and `real` is not empty.
-  [[nodiscard]] base::Status hand_over(const SqlConnection& empty, SqlConnection& real) const;
+  [[nodiscard]] base::Status hand_over(const sql::SqlConnection& empty, sql::SqlConnection& real) const;
 
  private:
   std::string setup_;  // statements, each with a zero byte behind it

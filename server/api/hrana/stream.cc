@@ -21,14 +21,6 @@ constexpr std::size_t kStoredCountMax = 10'000;
 // How long a transaction may be open, in limits of a statement. Meanwhile the WAL of its database can only grow.
 constexpr base::Micros kTransactionTimes = 10;
 
-class NoRows final : public exec::ResultSink {
- public:
-  void columns(const std::vector<exec::Column>&) override {}
-  bool row(const std::vector<exec::Cell>&) override { return true; }
-  void done(const exec::Done&) override {}
-  void failed(const std::string&) override {}
-};
-
 // Counts rows for the account of the user, and ends a statement when the answer has all that this user may get at once.
 class Rows final : public exec::ResultSink {
  public:
@@ -72,33 +64,37 @@ class Rows final : public exec::ResultSink {
 
 }  // namespace
 
-base::Result<std::unique_ptr<SqlConnection>> Stream::connect(const std::string& uri, int flags) const {
+base::Result<std::unique_ptr<sql::SqlConnection>> Stream::connect(const std::string& uri, int flags) const {
   HQL_ASSIGN(db, exec::open_connection(uri, flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
   // libSQL enforces them unless the client says no.
   sqlite3_exec(db.get(), "PRAGMA foreign_keys = ON", nullptr, nullptr, nullptr);
-  return std::make_unique<SqlConnection>(std::move(db), wishes_.database, site_, exec::Confined::kStream);
+  return std::make_unique<sql::SqlConnection>(std::move(db), context_.database, site_, exec::Confined::kStream);
 }
 
-base::Result<std::unique_ptr<SqlConnection>> Stream::connect_to_database() const {
-  const std::string uri = exec::uri_of(wishes_.database, site_.node.config().node_id) + "&timeout_ms=" +
-                          std::to_string(wishes_.timeout.value_or(kWriterPatience) / base::kMillisecond);
+base::Result<std::unique_ptr<sql::SqlConnection>> Stream::connect_to_database() const {
+  const std::string uri = exec::uri_of(context_.database, site_.node.config().node_id) +
+                          "&timeout_ms=" + std::to_string(context_.timeout_or(kWriterPatience) / base::kMillisecond);
   // A SELECT can write too: optimize() of a full-text table.
-  return connect(uri, wishes_.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
+  return connect(uri, context_.may_write ? SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE : SQLITE_OPEN_READONLY);
 }
 
-base::Status Stream::open(const Wishes& wishes) {
+base::Status Stream::open(const sql::Context& context) {
   if (base::sqlite_is_gone())
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
-  const auto id = site_.node.database_id(wishes.database);
-  const bool same = wishes_.database == wishes.database && wishes_.user == wishes.user &&
-                    wishes_.may_write == wishes.may_write && wishes_.timeout == wishes.timeout;
+  const auto id = site_.node.database_id(context.database);
+  const bool same = context_.database == context.database && context_.user == context.user &&
+                    context_.may_write == context.may_write && context_.timeout == context.timeout;
   if (!same || connected_id_ != id) connection_.reset();
-  wishes_ = wishes;
+  context_ = context;
+  // The name of a level has whole milliseconds.
+  const bool is_tiny =
+      context.level.kind == vfs::ReadLevel::Kind::kBounded && context.level.age_max < base::kMillisecond;
+  level_ = vfs::to_string(is_tiny ? vfs::kLinearizable : context.level);
   if (!connection_) {
-    const bool is_real = id || wishes.creates;
+    const bool is_real = id || (context.may_write && context.database == site_.node.config().filename_db);
     HQL_ASSIGN(connection, is_real ? connect_to_database() : connect("file::memory:?vfs=unix", SQLITE_OPEN_READONLY));
     connection_ = std::move(connection);
-    connected_id_ = site_.node.database_id(wishes.database);
+    connected_id_ = site_.node.database_id(context.database);
     if (!is_real) stand_in_.emplace();
   }
   is_open_ = true;
@@ -111,14 +107,14 @@ base::Status Stream::leave_stand_in(const Answer& client) {
   begin_turn(*real, client);
   HQL_TRY(stand_in_->hand_over(*connection_, *real));
   connection_ = std::move(real);
-  connected_id_ = site_.node.database_id(wishes_.database);
+  connected_id_ = site_.node.database_id(context_.database);
   stand_in_.reset();
   return {};
 }
 
 // Another client may have created the database. A transaction that has read keeps its empty snapshot.
 base::Status Stream::follow_creation(const Answer& client) {
-  const bool follows = stand_in_ && !StandIn::has_snapshot(*connection_) && site_.node.database_id(wishes_.database);
+  const bool follows = stand_in_ && !StandIn::has_snapshot(*connection_) && site_.node.database_id(context_.database);
   return follows ? leave_stand_in(client) : base::ok();
 }
 
@@ -147,16 +143,15 @@ base::Status Stream::begin_request(std::shared_ptr<const Caller> caller) {
 // Asked between statements: a short one ends before SQLite asks for the time.
 bool Stream::is_late() const { return request_end_ != 0 && site_.node.now() > request_end_; }
 
-bool Stream::only_reads() const { return only_reads_ || !caller_->may(Permission::kExecute, wishes_.database); }
+bool Stream::only_reads() const { return only_reads_ || !caller_->may(Permission::kExecute, context_.database); }
 
-void Stream::begin_turn(SqlConnection& connection, const Answer& client) {
-  connection.serve(caller_->user().name, caller_->confined() ? exec::Sees::kDatabase
-                                         : only_reads()      ? exec::Sees::kNodeToRead
-                                                             : exec::Sees::kNode);
-  base::Micros limit = wishes_.time_max;
+void Stream::begin_turn(sql::SqlConnection& connection, const Answer& client) {
+  sql::Context turn{.user = caller_->user().name, .sees = only_reads() ? exec::Sees::kNodeToRead : exec::Sees::kNode};
+  if (caller_->confined()) turn.sees = exec::Sees::kDatabase;
+  base::Micros limit = context_.db_timeout;
   if (request_end_ != 0)
     limit = std::clamp<base::Micros>(request_end_ - site_.node.now(), 1, limit > 0 ? limit : INT64_MAX);
-  connection.begin_turn(client, limit);
+  connection.begin_turn(turn, client, limit);
 }
 
 void Stream::close() {
@@ -217,7 +212,7 @@ base::Status Stream::leave_aborted(std::string_view sql) {
 void Stream::choose_level(std::string_view sql) {
   const Verb verb = exec::verb_of(sql);
   const bool writes = verb == Verb::kChangeRows || verb == Verb::kBeginWriting;
-  static_cast<void>(vfs::set_read_level(connection_->db(), writes ? "local" : wishes_.level));
+  static_cast<void>(vfs::set_read_level(connection_->db(), writes ? "local" : level_));
 }
 
 // The schema gets as fresh as reads are, also when `sql` writes.
@@ -279,7 +274,7 @@ base::Result<bool> Stream::compile_and_step(std::string_view sql, const Compile&
 base::Status Stream::take_turn(std::string_view sql, const Answer& client, const std::function<base::Status()>& work) {
   const Verb verb = exec::verb_of(sql);
   const bool rolls_back = verb == Verb::kRollback || verb == Verb::kRollbackTo;
-  if (is_late() && !rolls_back) return out_of_time();
+  if (is_late() && !rolls_back) return sql::out_of_time();
   const bool was_aborted = aborted_ && !told_;
   HQL_TRY(follow_creation(client));
   HQL_TRY(leave_aborted(sql));
@@ -294,9 +289,10 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   if (ran) return {};
   base::Error error = ran.error();
   const bool is_busy = error.code == base::Code::kSql && (error.sqlite_code & 0xff) == SQLITE_BUSY;
-  // SQLite has only "database is locked" for it.
+  // SQLite has only "database is locked" for it. The holder of the lock may follow.
+  const std::string_view locked = sqlite3_errstr(SQLITE_BUSY);
   if (is_busy)
-    error.message.insert(std::min(error.message.find(';'), error.message.size()),
+    error.message.insert(error.message.starts_with(locked) ? locked.size() : error.message.size(),
                          ": another transaction writes; nothing of this one was applied, run it again");
   // A ROLLBACK or BEGIN that has failed does not end the aborted transaction.
   if (was_aborted && in_transaction()) sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);
@@ -329,7 +325,7 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
   const std::string& script = *sql;
   HQL_TRY(exec::refuse_zero_byte(script));
   caller_->account().add_statements(caller_->limits(), exec::count_statements(script) - 1, site_.node.now());
-  NoRows rows;
+  exec::ResultSink rows;
   for (const char* at = script.c_str(); *at != '\0';) {
     const std::string_view rest(at, script.c_str() + script.size());
     const auto next = [&] {
@@ -345,7 +341,7 @@ base::Status Stream::run_script(Statement& statement, const Answer& client) {
 }
 
 base::Result<base::Compiled> Stream::compile(Statement& statement, const Answer& client) {
-  if (is_late()) return out_of_time();
+  if (is_late()) return sql::out_of_time();
   HQL_ASSIGN(sql, sql_of(statement));
   HQL_TRY(follow_creation(client));
   HQL_TRY(refresh_schema(*sql));

@@ -1,5 +1,5 @@
 // Stream: what one client of libSQL has of a node: a connection through the VFS `hiqlite`, with its transaction, settings and stored SQL.
-// So a client writes through any node as a program on that machine would. server/api/sql/sql_threads.h gives it a thread; all calls on that one.
+// So a client writes through any node as a program on that machine would. server/sql/sql_threads.h gives it a thread; all calls on that one.
 #pragma once
 
 #include <cstddef>
@@ -17,27 +17,17 @@
 #include "node/node.h"
 #include "server/api/hrana/body.h"
 #include "server/api/hrana/stand_in.h"
-#include "server/api/sql/sql_connection.h"
 #include "server/http/auth/caller.h"
 #include "server/http/request.h"
+#include "server/sql/sql_connection.h"
 
 namespace http::hrana {
 
-// How long a write waits for another's transaction. Longer than a stream may stand idle (kIdleMax, server/api/sql/sql_threads.h), so that a client
+// How long a write waits for another's transaction. Longer than a stream may stand idle (kIdleMax, server/sql/sql_threads.h), so that a client
 // which went away in the middle of its transaction costs the others time, but no error.
 inline constexpr base::Micros kWriterPatience = 15 * base::kSecond;
 
-struct Wishes {
-  std::string database;  // not empty
-  std::string user;
-  bool may_write = false;
-  bool creates = false;                 // the database, when there is none, also without a write
-  std::string level = "local";          // how fresh reads are, as for hql_consistency()
-  base::Micros time_max = 0;            // for each statement; 0: statement_timeout_ms
-  std::optional<base::Micros> timeout;  // the parameter; it replaces kWriterPatience
-};
-
-class Stream final : public SqlSession {
+class Stream final : public sql::SqlSession {
  public:
   // In the answer to the present request.
   struct Given {
@@ -45,10 +35,10 @@ class Stream final : public SqlSession {
     std::uint64_t bytes = 0;
   };
 
-  explicit Stream(SqlSite site) : site_(site) {}
+  explicit Stream(sql::SqlSite site) : site_(site) {}
 
   // Begins for a client. A database that does not exist is empty, and the first write creates it. Errors: SQLite's and the node's.
-  base::Status open(const Wishes& wishes);
+  base::Status open(const sql::Context& context);
   // Before the work for each HTTP request: the permissions and limits of `caller` count for it, as they are now.
   // kTimeout: its transaction was open for too long, and the stream is closed.
   base::Status begin_request(std::shared_ptr<const Caller> caller);
@@ -77,15 +67,15 @@ class Stream final : public SqlSession {
   base::Result<const std::string*> sql_of(const Statement& statement) const;
 
  private:
-  base::Result<std::unique_ptr<SqlConnection>> connect(const std::string& uri, int flags) const;
-  base::Result<std::unique_ptr<SqlConnection>> connect_to_database() const;
+  base::Result<std::unique_ptr<sql::SqlConnection>> connect(const std::string& uri, int flags) const;
+  base::Result<std::unique_ptr<sql::SqlConnection>> connect_to_database() const;
   base::Status leave_stand_in(const Answer& client);
   base::Status follow_creation(const Answer& client);
   [[nodiscard]] bool needs_database(sqlite3_stmt* statement) const;
   base::Status leave_aborted(std::string_view sql);
   [[nodiscard]] bool is_late() const;
   [[nodiscard]] bool only_reads() const;
-  void begin_turn(SqlConnection& connection, const Answer& client);
+  void begin_turn(sql::SqlConnection& connection, const Answer& client);
   void choose_level(std::string_view sql);
   base::Status refresh_schema(std::string_view sql);
   using Compile = std::function<base::Result<base::Compiled>()>;
@@ -95,12 +85,13 @@ class Stream final : public SqlSession {
                                       const Answer& client, exec::ResultSink& sink);
   base::Status step(sqlite3_stmt* statement, const exec::Statement& source, exec::ResultSink& sink);
 
-  const SqlSite site_;
-  std::unique_ptr<SqlConnection> connection_;
+  const sql::SqlSite site_;
+  std::unique_ptr<sql::SqlConnection> connection_;
   std::optional<base::DatabaseId> connected_id_;  // another one of the same name is another database
   std::optional<StandIn> stand_in_;               // as long as `connection_` is to an empty database in memory
-  Wishes wishes_;
-  std::shared_ptr<const Caller> caller_;  // shared with the present request
+  sql::Context context_;                          // of the request that opened it
+  std::string level_;                             // the name of its read level
+  std::shared_ptr<const Caller> caller_;          // shared with the present request
   Given given_;
   base::Micros transaction_since_ = 0;  // the last statement that began outside of one
   base::Micros request_end_ = 0;        // 0: the user has no limit

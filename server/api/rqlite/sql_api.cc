@@ -1,6 +1,6 @@
 // See sql_api.h. A request goes through these steps:
 //   take     on the server's loop: parameters; a large body is parsed by a reader thread
-//   execute  encodes the statements and gives them to the router (server/api/sql/sql_router.h); the answer comes on the node's loop
+//   execute  encodes the statements and gives them to the router (server/sql/sql_router.h); the answer comes on the node's loop
 //   vacuum   instead, for a VACUUM alone: a reader thread runs it on a connection that may write (exec/vacuum.h)
 //   query    waits until this node is as fresh as wanted, without a thread; then a reader thread runs the statements
 //   either   /db/request: a reader thread looks whether all statements only read
@@ -12,6 +12,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/release.h"
+#include "client/rpc/operations.h"
 #include "exec/sandbox/sql_outline.h"
 #include "exec/submit.h"
 #include "exec/vacuum.h"
@@ -28,7 +29,9 @@ namespace {
 constexpr std::size_t kParsedOnLoop = 16 << 10;   // bytes of JSON: some ten microseconds
 constexpr std::size_t kWrittenOnLoop = 64 << 10;  // bytes of results
 constexpr std::size_t kCopiesOfReply = 2;         // as it came, and decoded
-constexpr base::Micros kTimeoutMax = base::Micros{24} * 3600 * base::kSecond;
+// The statements decide which of them a request needs, and not only its route.
+constexpr Permission kToWrite = rpc::operation(rpc::Op::kExecute).permission;
+constexpr Permission kToRead = rpc::operation(rpc::Op::kQuery).permission;
 
 Layout layout_of(const SqlOptions& options) {
   if (options.answer_format == Format::kMessagePack) return Layout::kMessagePack;
@@ -37,7 +40,7 @@ Layout layout_of(const SqlOptions& options) {
 
 // What all statements of a write may take together; 0: what the leader says.
 base::Micros time_for_all(const SqlOptions& options, base::Micros standard) {
-  const base::Micros wanted = std::min(options.db_timeout > 0 ? options.db_timeout : options.timeout, kTimeoutMax);
+  const base::Micros wanted = options.db_timeout > 0 ? options.db_timeout : options.timeout;
   return options.time_max == 0 ? wanted : std::min(options.time_max, wanted > 0 ? wanted : standard);
 }
 
@@ -79,7 +82,6 @@ class Summary final : public exec::ResultSink {
     names_in_rows += names_;
     return true;
   }
-  void done(const exec::Done&) override {}
   void failed(const std::string&) override { has_failed = true; }
 
  private:
@@ -88,60 +90,22 @@ class Summary final : public exec::ResultSink {
 
 }  // namespace
 
-void SqlApi::add_routes(Routes& routes) {
-  const auto add = [&](const std::string& method, const std::string& name, Step then) {
-    const Handler handler = [this, then](Request request, std::shared_ptr<Answer> answer) {
-      take(std::move(request), std::move(answer), then);
-    };
-    routes.add(method, "/db/" + name, handler, Access::kAsks);
-  };
-  add("POST", "execute", &SqlApi::execute);
-  add("POST", "request", &SqlApi::either);
-  add("POST", "query", &SqlApi::query);
-  add("GET", "query", &SqlApi::query);
-  // "/db/<name>/execute" and so on, and "/db/execute/".
-  for (const std::string method : {"GET", "POST"}) {
-    const Routes::Take handler = [this, method](Request& request, const std::shared_ptr<Answer>& answer) {
-      const bool bare =
-          request.path == "/db/execute/" || request.path == "/db/query/" || request.path == "/db/request/";
-      const std::string path = bare ? request.path.substr(0, request.path.size() - 1) : request.path;
-      const std::string action = path.substr(path.rfind('/') + 1);
-      const auto slashes = std::count(request.path.begin(), request.path.end(), '/');
-      const Step then = action == "query"     ? &SqlApi::query
-                        : method == "GET"     ? nullptr
-                        : action == "execute" ? &SqlApi::execute
-                        : action == "request" ? &SqlApi::either
-                                              : nullptr;
-      if (slashes != 3 || then == nullptr) return false;
-      request.path = path;
-      take(std::move(request), answer, then);
-      return true;
-    };
-    routes.add_in_front(method, "/db/*", handler);
-  }
-  for (const char* const path : {"/db/execute", "/db/request", "/db/query", "/db/*"}) routes.allow_large_body(path);
-}
-
-void SqlApi::take(Request request, std::shared_ptr<Answer> answer, Step then) {
+void SqlApi::take(Action action, Request request, SharedAnswer answer) {
   const auto call = std::make_shared<Call>();
   call->began = node_.now();
   auto options = sql_options(request, node_.config());
   if (!options) return send_error(*answer, 400, options.error().message);
   call->options = std::move(*options);
-  call->options.time_max = base::Micros{request.caller->limits().time_ms} * base::kMillisecond;
-  call->options.user = request.caller->user().name;
-  call->options.own_database = request.caller->confined();
-  call->database = call->options.database.empty() ? node_.config().filename_db : call->options.database;
-  call->only_errors = call->options.queue && then == &SqlApi::execute;
+  call->only_errors = call->options.queue && action == Action::kExecute;
   call->request = std::move(request);
   call->answer = std::move(answer);
-  if (then != &SqlApi::execute && readers_.full(call->request.caller->sharer()))
+  if (action != Action::kExecute && router_.full(call->options.sharer))
     return send_refusal(*call->answer, too_many_reads());
-  if (call->request.body.size() <= kParsedOnLoop) return parse(call, then);
-  on_reader(call, [this, call, then](SqlConnections&) { parse(call, then); });
+  if (call->request.body.size() <= kParsedOnLoop) return parse(call, action);
+  router_.run(call->options.sharer, [this, call, action](sql::SqlConnections&) { parse(call, action); });
 }
 
-void SqlApi::parse(const Shared& call, Step then) {
+void SqlApi::parse(const Shared& call, Action action) {
   auto statements = statements_of(call->request, format_of_body(call->request));
   if (!statements) return send_error(*call->answer, 400, statements.error().message);
   std::size_t parsed = 0;
@@ -149,24 +113,21 @@ void SqlApi::parse(const Shared& call, Step then) {
   if (!call->answer->hold(parsed)) return send_error(*call->answer, no_room_for_request());
   call->statements = std::move(*statements);
   base::release(call->request.body);
-  (this->*then)(call);
-}
-
-void SqlApi::on_reader(const Shared& call, SqlReaders::Work work) {
-  if (!readers_.run(std::move(work), call->request.caller->sharer())) send_error(*call->answer, 503, kStopping);
+  if (action == Action::kEither) return either(call);
+  action == Action::kExecute ? execute(call) : query(call);
 }
 
 void SqlApi::execute(const Shared& call) {
   const SqlOptions& options = call->options;
-  if (const auto refusal = admit(call->request, Permission::kExecute, call->database, count_of(call->statements)))
+  if (const auto refusal = admit(call->request, kToWrite, call->options.database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   if (call->statements.empty()) return answer_write(call, node::ExecuteReply{}, SqlOutput::Flow::kNever);
-  const auto reads = [](const exec::Statement& each) { return exec::surely_reads(each.sql, exec::CommitIs::kRead); };
+  const auto reads = [](const exec::Statement& each) { return exec::effect_of(each.sql) <= exec::SqlEffect::kCommits; };
   if (std::all_of(call->statements.begin(), call->statements.end(), reads)) call->answer->mark_read_only();
   exec::Request request;
   request.kind = options.transaction ? exec::RequestKind::kAll : exec::RequestKind::kEach;
   request.foreign_keys = options.foreign_keys ? 1 : 0;
-  request.own_database = options.own_database;
+  request.own_database = options.sees == exec::Sees::kDatabase;
   request.column_names = options.column_names;
   const auto once = once_of(call->request);
   if (!once) return send_error(*call->answer, once.error());
@@ -175,12 +136,11 @@ void SqlApi::execute(const Shared& call) {
       time_for_all(options, node_.config().statement_timeout_ms * base::kMillisecond) / base::kMillisecond);
   request.statements = std::move(call->statements);
   call->statements.resize(request.statements.size());  // their number is still needed
-  const base::Micros timeout =
-      options.timeout > 0 ? options.timeout : wait_for_write(call->request, request, node_.commit_timeout());
-  const base::Micros deadline = node_.now() + std::min(timeout, kTimeoutMax);
+  const base::Micros deadline =
+      node_.now() + options.timeout_or(wait_for_write(call->request, request, node_.commit_timeout()));
   if (exec::is_vacuum(request)) return vacuum(call, deadline);
   const bool refers = exec::has_references(request.statements);
-  SqlRouter::Sender sender{vfs::this_process(options.user), 0, call->answer, call->request.caller->sharer()};
+  sql::SqlRouter::Sender sender{vfs::this_process(options.user), 0, call->answer, call->options.sharer};
   router_.submit(std::move(sender), options.database, exec::encode(request), deadline,
                  [this, call, refers](base::Result<node::ExecuteReply> reply) {
                    if (!reply && refers) reply = exec::explain_refused_references(reply.error());
@@ -189,25 +149,26 @@ void SqlApi::execute(const Shared& call) {
                      reply = exec::no_room_for_results(*reply);
                    const auto kept = std::make_shared<base::Result<node::ExecuteReply>>(std::move(reply));
                    // When the node is stopping, the client hears that the outcome is not known (~Answer).
-                   readers_.run(
-                       [this, call, kept](SqlConnections&) { answer_write(call, *kept, SqlOutput::Flow::kWaits); },
-                       call->request.caller->sharer());
+                   router_.run(call->options.sharer, [this, call, kept](sql::SqlConnections&) {
+                     answer_write(call, *kept, SqlOutput::Flow::kWaits);
+                   });
                  });
 }
 
 void SqlApi::vacuum(const Shared& call, base::Micros deadline) {
-  if (readers_.full(call->request.caller->sharer())) return send_refusal(*call->answer, too_many_reads());
-  const auto run = [this, call](SqlConnections& connections) {
+  if (router_.full(call->options.sharer)) return send_refusal(*call->answer, too_many_reads());
+  const auto run = [this, call](sql::SqlConnections& connections) {
     exec::ResultWriter results(kWrittenOnLoop);
-    const base::Status ran = connections.vacuum(call->database, call->options, *call->answer, results);
+    const base::Status ran = connections.vacuum(call->options, *call->answer, results);
     if (!ran) return answer_write(call, ran.error(), SqlOutput::Flow::kWaits);
     node::ExecuteReply reply;
     reply.body = exec::encode(exec::Answer{.json = results.take()});
     answer_write(call, reply, SqlOutput::Flow::kWaits);
   };
-  router_.submit({vfs::this_process(call->options.user)}, call->database, exec::encode(exec::vacuum_probe()), deadline,
-                 [this, call, run](const base::Result<node::ExecuteReply>& reply) {
-                   reply ? on_reader(call, run) : answer_write(call, reply, SqlOutput::Flow::kNever);
+  router_.submit({vfs::this_process(call->options.user)}, call->options.database, exec::encode(exec::vacuum_probe()),
+                 deadline, [this, call, run](const base::Result<node::ExecuteReply>& reply) {
+                   if (!reply) return answer_write(call, reply, SqlOutput::Flow::kNever);
+                   router_.run(call->options.sharer, run);
                  });
 }
 
@@ -239,7 +200,7 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
   if (call->only_errors && status && exec::read_results(answer.json, summary) && !summary.has_failed)
     answer.json.clear();
   SqlResults results(output, call->options);
-  SqlMeter meter(results, output, *call->request.caller, call->database, SqlMeter::Work::kWrites);
+  SqlMeter meter(results, output, *call->request.caller, call->options.database, SqlMeter::Work::kWrites);
   if (status) status = exec::read_results(answer.json, meter);
   // Every client looks for errors in the results, not all of them beside these.
   if (!status)
@@ -251,61 +212,56 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
 void SqlApi::query(const Shared& call) {
   // Drivers send every PRAGMA here, but this one needs a connection that can write.
   const std::string_view alone = call->statements.size() == 1 ? std::string_view(call->statements.front().sql) : "";
-  if (exec::is_optimize(alone) && exec::count_statements(alone) == 1 &&
-      call->request.caller->may(Permission::kExecute, call->database))
-    return execute(call);
-  if (const auto refusal = admit(call->request, Permission::kQuery, call->database, count_of(call->statements)))
+  if (exec::is_optimize(alone) && exec::count_statements(alone) == 1 && call->options.may_write) return execute(call);
+  if (const auto refusal = admit(call->request, kToRead, call->options.database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   call->answer->mark_read_only();
-  if (!call->options.level.is_local() || node_.database_id(call->database)) return read_when_known(call);
+  if (!call->options.level.is_local() || node_.database_id(call->options.database)) return read_when_known(call);
   // SELECT 1 and the tables about the node need no database, and so no quorum.
-  on_reader(call, [this, call](SqlConnections& connections) {
+  router_.run(call->options.sharer, [this, call](sql::SqlConnections& connections) {
     const auto reads_schema = [](const exec::Statement& each) { return exec::may_read_schema(each.sql); };
     const auto empty = connections.open(call->options.database);
     const bool needs_none = empty && std::none_of(call->statements.begin(), call->statements.end(), reads_schema) &&
-                            (*empty)->only_reads(call->statements, call->options, *call->answer);
+                            (*empty)->compiles_as_read(call->statements, call->options, *call->answer);
     needs_none ? read(call, connections) : read_when_known(call);
   });
 }
 
 void SqlApi::read_when_known(const Shared& call) {
-  const base::Micros timeout = call->options.timeout > 0 ? call->options.timeout : node_.commit_timeout();
-  const auto run = [this, call](const base::Status& fresh) {
-    if (fresh) return on_reader(call, [this, call](SqlConnections& connections) { read(call, connections); });
+  const auto refuse = [call](const base::Error& why) {
     const char* const advice = call->options.level.is_local() ? "" : "; with level=none this node shows what it has";
-    send_error(*call->answer, 503, base::to_string(fresh.error()) + advice);
+    send_error(*call->answer, 503, base::to_string(why) + advice);
   };
-  exec::when_known(node_, call->database, call->options.level, node_.now() + std::min(timeout, kTimeoutMax), run);
+  router_.run_fresh(call->options, std::bind_front(&SqlApi::read, this, call), refuse);
 }
 
-void SqlApi::read(const Shared& call, SqlConnections& connections) {
+void SqlApi::read(const Shared& call, sql::SqlConnections& connections) {
   const base::Index index = node_.applied();
   SqlOutput output(call->answer, layout_of(call->options), SqlOutput::Flow::kWaits);
   const auto connection = connections.open(call->options.database);
   if (!connection && other_node_may_help(connection.error().code))
     return send_error(*call->answer, 503, base::to_string(connection.error()));
   SqlResults results(output, call->options);
-  SqlMeter meter(results, output, *call->request.caller, call->database, SqlMeter::Work::kReads);
+  SqlMeter meter(results, output, *call->request.caller, call->options.database, SqlMeter::Work::kReads);
   if (connection)
-    (*connection)->read(call->statements, call->options, output, meter);
+    (*connection)->read(call->statements, call->options, *call->answer, meter);
   else
     for (std::size_t i = 0; i < call->statements.size(); ++i) results.failed(base::to_string(connection.error()));
-  connections.tidy();
   results.end(index, node_.now() - call->began);
 }
 
 void SqlApi::either(const Shared& call) {
   // A text that surely writes needs no look at the database.
-  if (call->statements.empty() || exec::surely_writes(call->statements.front().sql)) return execute(call);
+  if (call->statements.empty() || exec::effect_of(call->statements.front().sql) == exec::SqlEffect::kWrites)
+    return execute(call);
   if (exec::has_references(call->statements)) return execute(call);
   // Nothing is compiled for who may do neither: query() refuses it.
-  const Caller& caller = *call->request.caller;
-  if (!caller.may(Permission::kQuery, call->database) && !caller.may(Permission::kExecute, call->database))
-    return query(call);
-  on_reader(call, [this, call](SqlConnections& connections) {
+  if (!call->options.may_write && !call->request.caller->may(kToRead, call->options.database)) return query(call);
+  router_.run(call->options.sharer, [this, call](sql::SqlConnections& connections) {
     const auto connection = connections.open(call->options.database);
     // What cannot be compiled here may need a table that this node does not have yet: the leader knows.
-    if (connection && (*connection)->only_reads(call->statements, call->options, *call->answer)) return query(call);
+    if (connection && (*connection)->compiles_as_read(call->statements, call->options, *call->answer))
+      return query(call);
     if (!call->answer->gone()) execute(call);  // else it may have heard that nothing is applied
   });
 }

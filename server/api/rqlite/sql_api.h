@@ -3,25 +3,24 @@
 #pragma once
 
 #include <memory>
-#include <string>
 #include <vector>
 
 #include "exec/request.h"
 #include "node/node.h"
 #include "server/api/sql/sql_options.h"
-#include "server/api/sql/sql_readers.h"
-#include "server/api/sql/sql_router.h"
-#include "server/http/routes.h"
+#include "server/api/sql/sql_output.h"
+#include "server/http/request.h"
+#include "server/sql/sql_router.h"
 
 namespace http {
 
 class SqlApi {
  public:
   // All must outlive this object, and this object every answer of the node.
-  SqlApi(node::Node& node, SqlRouter& router, SqlReaders& readers) : node_(node), router_(router), readers_(readers) {}
+  SqlApi(node::Node& node, sql::SqlRouter& router) : node_(node), router_(router) {}
 
-  // Once, before the server starts. There must be a route "/db/*" already.
-  void add_routes(Routes& routes);
+  enum class Action : std::uint8_t { kExecute, kQuery, kEither };
+  void take(Action action, Request request, SharedAnswer answer);
 
  private:
   // One request on its way. Shared by the steps that it takes one after the other.
@@ -29,29 +28,24 @@ class SqlApi {
     Request request;
     std::shared_ptr<Answer> answer;  // shared with the server
     SqlOptions options;
-    std::string database;  // its name, also when the client has named none
     std::vector<exec::Statement> statements;
     base::Micros began = 0;
     bool only_errors = false;  // a queued write to /db/execute: it has no results unless one is an error
   };
   using Shared = std::shared_ptr<Call>;
-  using Step = void (SqlApi::*)(const Shared&);
 
-  void take(Request request, std::shared_ptr<Answer> answer, Step then);
-  void parse(const Shared& call, Step then);
+  void parse(const Shared& call, Action action);
   void execute(const Shared& call);
   void vacuum(const Shared& call, base::Micros deadline);
   void query(const Shared& call);
   void read_when_known(const Shared& call);
   void either(const Shared& call);
-  void read(const Shared& call, SqlConnections& connections);
+  void read(const Shared& call, sql::SqlConnections& connections);
   static bool is_short(const Call& call, const base::Result<node::ExecuteReply>& reply);
   void answer_write(const Shared& call, const base::Result<node::ExecuteReply>& reply, SqlOutput::Flow flow);
-  void on_reader(const Shared& call, SqlReaders::Work work);
 
   node::Node& node_;
-  SqlRouter& router_;
-  SqlReaders& readers_;
+  sql::SqlRouter& router_;
 };
 
 }  // namespace http

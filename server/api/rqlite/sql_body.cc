@@ -196,8 +196,7 @@ std::string_view trimmed(std::string_view text) {
 bool is_plain_sql(const Request& request) {
   constexpr std::string_view kPlain = "text/plain";
   constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
-  const auto type = request.headers.find("content-type");
-  if (type == request.headers.end() || !base::starts_with_ignoring_case(type->second, kPlain)) return false;
+  if (!base::starts_with_ignoring_case(request.header("content-type"), kPlain)) return false;
   const std::string_view body = request.body;
   return !trimmed(body.substr(body.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0)).starts_with('[');
 }

@@ -11,10 +11,8 @@ namespace {
 
 // In lower case, without white space. "" when it is absent.
 std::string plain_header(const Request& request, const std::string& name) {
-  const auto found = request.headers.find(name);
   std::string plain;
-  if (found == request.headers.end()) return plain;
-  for (const char letter : found->second)
+  for (const char letter : request.header(name))
     if (letter != ' ' && letter != '\t')
       plain += letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
   return plain;

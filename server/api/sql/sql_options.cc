@@ -22,20 +22,13 @@ base::Result<base::Micros> duration(const Request& request, const std::string& n
                                                      " is not a valid duration; write it as 300ms, 10s or 1m30s");
 }
 
-// "/db/query" or "/db/<name>/query"; the parameter `db` goes before.
-std::string database_of(const Request& request) {
-  if (request.has("db")) return request.parameter("db");
-  const std::size_t begin = request.path.find('/', 1);
-  const std::size_t end = request.path.rfind('/');
-  return begin == std::string::npos || end <= begin ? "" : request.path.substr(begin + 1, end - begin - 1);
-}
-
 // It is present, and does not say no.
 bool is_on(const Request& request, const std::string& name) {
   const std::string value = base::lower_case(request.parameter(name));
   return request.has(name) && value != "0" && value != "false" && value != "off" && value != "no";
 }
 
+// `learner`: this node does not vote; "auto" reads its own data then, as in rqlite.
 base::Result<vfs::ReadLevel> level_of(const Request& request, bool learner) {
   const std::string level = base::lower_case(request.parameter("level"));
   HQL_ASSIGN(freshness, duration(request, "freshness"));
@@ -52,10 +45,11 @@ base::Result<vfs::ReadLevel> level_of(const Request& request, bool learner) {
 
 }  // namespace
 
-base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
+base::Result<SqlOptions> sql_options(const Request& request, const node::Config& config) {
   SqlOptions options;
-  options.database = database_of(request);
-  if (!options.database.empty()) HQL_TRY(pages::valid_database_name(options.database));
+  options.database = request.has("db") ? request.parameter("db") : request.path_part;
+  if (options.database.empty()) options.database = config.filename_db;
+  HQL_TRY(pages::valid_database_name(options.database));
   options.transaction = request.has("transaction");
   options.timings = request.has("timings");
   options.associative = request.has("associative");
@@ -64,9 +58,9 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   options.pretty = request.has("pretty");
   options.answer_format = format_of_answer(request);
   options.queue = request.has("queue");
-  options.foreign_keys = is_on(request, "foreign_keys");
+  options.foreign_keys = request.has("foreign_keys") ? is_on(request, "foreign_keys") : config.foreign_keys;
   if (request.has("qualify_columns")) options.column_names = exec::ColumnNames::kWithTable;
-  HQL_ASSIGN(level, level_of(request, learner));
+  HQL_ASSIGN(level, level_of(request, config.learner_only));
   options.level = level;
   HQL_ASSIGN(timeout, duration(request, "timeout"));
   HQL_ASSIGN(for_leader, duration(request, "linearizable_timeout"));
@@ -74,13 +68,13 @@ base::Result<SqlOptions> sql_options(const Request& request, bool learner) {
   HQL_ASSIGN(db_timeout, duration(request, "db_timeout"));
   options.db_timeout = db_timeout;
   options.warnings = request.warnings;
+  const Caller& caller = *request.caller;
+  options.user = caller.user().name;
+  options.sharer = caller.sharer();
+  options.sees = caller.confined() ? exec::Sees::kDatabase : exec::Sees::kNode;
+  options.may_write = caller.may(Permission::kExecute, options.database);
+  options.time_max = base::Micros{caller.limits().time_ms} * base::kMillisecond;
   return options;
-}
-
-base::Result<SqlOptions> sql_options(const Request& request, const node::Config& config) {
-  HQL_ASSIGN(options, sql_options(request, config.learner_only));
-  if (!request.has("foreign_keys")) options.foreign_keys = config.foreign_keys;
-  return std::move(options);
 }
 
 base::Micros wait_for_write(const Request& request, const exec::Request& write, base::Micros standard) {

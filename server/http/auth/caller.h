@@ -39,7 +39,7 @@ class Caller {
   const std::shared_ptr<Account> account_;
 };
 
-// For handlers that do not ask (Access::kLogin in server/http/routes.h): only who may do everything gets there.
+// For handlers that do not ask (Access::Check::kOwner in server/http/routes.h): only who may do everything gets there.
 std::optional<Refusal> admit_all(const Caller& caller);
 // Before a body is read. Who has not logged in gets no memory for one, unless "*" may do something that needs it.
 std::optional<Refusal> admit_body(const Caller& caller);

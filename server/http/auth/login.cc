@@ -160,8 +160,7 @@ Login::Verdict Login::check(const Request& request, const std::string& address, 
     return {};
   }
   const SharedUsers users = users_.users(now);
-  const auto header = request.headers.find("authorization");
-  const std::string authorization = header == request.headers.end() ? "" : header->second;
+  const std::string authorization(request.header("authorization"));
   if (authorization.empty() && check_session(request, users, proof)) return {};
   if (proof.caller && proof.users == users &&
       net::equal_secret(base::view_of(proof.authorization), base::view_of(authorization)))

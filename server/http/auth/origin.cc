@@ -10,8 +10,7 @@ namespace http {
 namespace {
 
 std::string header_of(const Request& request, const char* name) {
-  const auto found = request.headers.find(name);
-  return found == request.headers.end() ? "" : base::lower_case(found->second);
+  return base::lower_case(std::string(request.header(name)));
 }
 
 std::string after_scheme(const std::string& origin) {

@@ -20,7 +20,7 @@ std::optional<Refusal> check_proxied_name(const Request& request, const std::str
 // For a request that has logged in by a cookie, which the browser adds by itself. What may change something must also have a header that only
 // scripts of this host can send: `X-Requested-With`, or a JSON body's `Content-Type`. 403.
 std::optional<Refusal> check_cookie_use(const Request& request);
-// The dashboard (server/api/dashboard/web/api.js) has sent it.
+// The dashboard (server/dashboard/api.js) has sent it.
 bool is_dashboard(const Request& request);
 // For a server without login: its `Host` must be an address, "localhost", or `own_host` (the configured name). Otherwise a page can give its own
 // host name the address 127.0.0.1, and the browser takes both for one host (DNS rebinding). 421.

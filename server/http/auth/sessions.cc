@@ -55,9 +55,7 @@ std::string Sessions::seal(const std::string& text, const std::string& password)
 }
 
 std::string Sessions::token_of(const Request& request) const {
-  const auto header = request.headers.find("cookie");
-  if (header == request.headers.end()) return "";
-  const std::string& all = header->second;
+  const std::string all(request.header("cookie"));
   for (std::size_t begin = 0; begin < all.size();) {
     const std::size_t end = std::min(all.find(';', begin), all.size());
     const std::string_view one = std::string_view(all).substr(begin, end - begin);

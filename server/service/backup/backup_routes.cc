@@ -50,18 +50,14 @@ class RequestedBackup {
   std::optional<base::Result<base::Bytes>> outcome_ GUARDED_BY(mutex_);
 };
 
-// `backup` alone only downloads, so read-only users have it. A stored backup takes room on the node's disk.
-std::optional<http::Refusal> admit_backup(const http::Request& request) {
-  if (auto refusal = http::admit(request, http::Permission::kBackup)) return refusal;
-  return http::admit(request, http::Permission::kSnapshot);
-}
-
 }  // namespace
 
-void add_backup_routes(http::Routes& routes, Backups& backups) {
+http::Handler backup_handler(Backups& backups) {
   const auto last = std::make_shared<RequestedBackup>();  // shared by both routes and the running backup
-  const auto start = [last, &backups](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
-    if (const auto refusal = admit_backup(request)) return http::send_refusal(*answer, *refusal);
+  return [last, &backups](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
+    // `backup` alone only downloads, so read-only users have it. A stored backup takes room on the node's disk.
+    if (const auto refusal = admit(request, http::Permission::kSnapshot)) return http::send_refusal(*answer, *refusal);
+    if (request.method != "POST") return answer->send(200, http::kJson, last->json());
     if (!request.body.empty()) return http::send_error(*answer, 400, "POST /backup takes no body; nothing was started");
     if (!last->begin())
       return http::send_error(*answer, 409, "a backup is running, so no other was started; GET /backup tells its end");
@@ -70,12 +66,6 @@ void add_backup_routes(http::Routes& routes, Backups& backups) {
     backups.serve(call, [last](const base::Result<base::Bytes>& id) { last->end(id); });
     answer->send(202, http::kJson, last->json());
   };
-  const auto show = [last](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
-    if (const auto refusal = admit_backup(request)) return http::send_refusal(*answer, *refusal);
-    answer->send(200, http::kJson, last->json());
-  };
-  routes.add("POST", "/backup", start, http::Access::kAsks);
-  routes.add("GET", "/backup", show, http::Access::kAsks);
 }
 
 }  // namespace server

@@ -2,13 +2,13 @@
 // No request waits for the backup, which can take longer than a proxy or a browser waits.
 #pragma once
 
-#include "server/http/routes.h"
+#include "server/http/request.h"
 
 namespace server {
 
 class Backups;
 
-// `backups` must outlive every request.
-void add_backup_routes(http::Routes& routes, Backups& backups);
+// For both methods. `backups` must outlive every request.
+http::Handler backup_handler(Backups& backups);
 
 }  // namespace server

@@ -47,7 +47,7 @@ def check_files(address):
     assert packed[1]["Content-Encoding"] == "gzip" and gzip.decompress(packed[2]) == page
     assert fetch(address, "/dashboard/", If_None_Match=headers["ETag"])[::2] == (304, b"")
     assert fetch(address, "/dashboard/nothing.js", Authorization=f"Bearer {SECRET}")[0] == 404
-    folder = os.path.join(os.path.dirname(__file__), "..", "..", "..", "server", "api", "dashboard", "web")
+    folder = os.path.join(os.path.dirname(__file__), "..", "..", "..", "server", "dashboard")
     size = 0
     for name in os.listdir(folder):
         with open(os.path.join(folder, name), "rb") as file:

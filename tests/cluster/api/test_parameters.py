@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import random
+import re
 import sqlite3
 import sys
 
@@ -13,8 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import PATIENCE, host_environment, new_seed, scenes  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 from harness.http_client import single  # noqa: E402
-
-DESCRIPTION = os.path.join(os.path.dirname(__file__), "..", "..", "..", "docs", "openapi.yaml")
+from harness.routes import ROOT  # noqa: E402
 
 
 def ask(address, path, body=None, method=None):
@@ -52,20 +52,45 @@ def other_routes_warn(address):
     assert len(ask(address, "/ping?" + "&".join(f"{n}{'x' * 200}" for n in range(200)))[1]) < 1000
 
 
-def described_parameters_are_known(address):
-    with open(DESCRIPTION, encoding="utf-8") as file:
-        description = yaml.safe_load(file)
+def described_routes():
+    """{(method, path): the names of its query parameters} of openapi.yaml"""
+    description = yaml.safe_load((ROOT / "docs/openapi.yaml").read_text())
+    assert set(description["x-with-database-name"]) <= set(description["paths"])
+    routes = {}
     for path, methods in description["paths"].items():
         for method, operation in methods.items():
             listed = [description["components"]["parameters"][each["$ref"].split("/")[-1]] if "$ref" in each else each
                       for each in operation.get("parameters", [])]
-            names = [each["name"] for each in listed if each["in"] == "query"]
-            if not names:
-                continue
-            # No database has this name, so nothing runs.
-            query = "&".join(name + "=" + {"timeout": "1ms", "db": "no/name"}.get(name, "1") for name in names)
-            _, warning, body = ask(address, f"{path.replace('{topic}', 'news')}?{query}&zzz", method=method.upper())
-            assert (warning or json.loads(body)["error"]).startswith('the parameter "zzz" is not known'), (path, warning, body)
+            routes[method.upper(), path] = names = sorted(each["name"] for each in listed if each["in"] == "query")
+            if path in description["x-with-database-name"]:
+                routes[method.upper(), "/db/{name}" + path.removeprefix("/db")] = names
+    return routes
+
+
+def table_of_routes():
+    """The same of the server's table, without the dashboard's pages and the rows that only refuse."""
+    source = (ROOT / "server/api_server_routes.cc").read_text()
+    lists = dict(re.findall(r"QueryParameters (of_\w+\(\)) \{(.*?);", source, re.S))
+    table = re.search(r" rows = \{\n(.*?)\n  \};", source, re.S)[1]
+    rows = re.findall(r'\{"([A-Z]+)",\s+"(\S+)",\s+\S+,\s+(.*?),\s+k(?:Small|Large|File),\s+(.*?)\},$', table, re.S | re.M)
+    assert len(rows) == len(re.findall(r"^      \{", table, re.M)), "a row was not understood"
+    return {(method, form.replace("...", "")): sorted(re.findall(r'"(\w+)"', lists.get(parameters, parameters)))
+            for method, path, parameters, handler in rows if "refuse_" not in handler and path not in ("/", "/dashboard", "/dashboard/")
+            for form in (re.sub(r"\[.*\]", "", path), re.sub(r"[][]", "", path))}
+
+
+def description_equals_the_table(_workspace):
+    assert described_routes() == table_of_routes()
+
+
+def described_parameters_are_known(address):
+    for (method, path), names in described_routes().items():
+        if not names:
+            continue
+        # No database has this name, so nothing runs.
+        query = "&".join(name + "=" + {"timeout": "1ms", "db": "no/name"}.get(name, "1") for name in names)
+        _, warning, body = ask(address, f"{path.format(topic='news', name='app.db')}?{query}&zzz", method=method)
+        assert (warning or json.loads(body)["error"]).startswith('the parameter "zzz" is not known'), (path, warning, body)
 
 
 def http_parameters(workspace):
@@ -148,4 +173,4 @@ def repeated_column_names(workspace):
     server.stop()
 
 
-SCENES = scenes(http_parameters, blocked_libsql_write_obeys_timeout, uri_parameters, slow=(repeated_column_names,))
+SCENES = scenes(description_equals_the_table, http_parameters, blocked_libsql_write_obeys_timeout, uri_parameters, slow=(repeated_column_names,))

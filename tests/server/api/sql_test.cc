@@ -7,10 +7,12 @@
 
 #include "base/text/base64.h"
 #include "base/text/json.h"
+#include "node/config/config.h"
 #include "server/api/rqlite/sql_body.h"
 #include "server/api/rqlite/sql_results.h"
 #include "server/api/rqlite/sql_time.h"
 #include "server/api/sql/sql_options.h"
+#include "server/http/auth/caller.h"
 
 namespace http {
 namespace {
@@ -71,9 +73,12 @@ TEST(MediaType, Accept_ChoosesByWeight) {
 TEST(SqlOptions, Levels_SayHowFresh) {
   const auto level = [](std::map<std::string, std::string> query, bool learner = false) {
     Request request;
-    request.path = "/db/app.db/query";
+    request.path_part = "app.db";
+    request.caller = std::make_shared<Caller>(User(), nullptr, nullptr);
+    node::Config config;
+    config.learner_only = learner;
     request.query = std::move(query);
-    const auto options = sql_options(request, learner);
+    const auto options = sql_options(request, config);
     EXPECT_TRUE(options);
     EXPECT_EQ(options->database, "app.db");
     return vfs::to_string(options->level);
@@ -142,7 +147,8 @@ TEST(SqlResults, Pretty_ChangesOnlyTheSpaceBetween) {
   const auto written = [](Layout layout) {
     std::string body;
     SqlOutput output(std::make_shared<Kept>(body), layout, SqlOutput::Flow::kWaits);
-    const SqlOptions options{.associative = true};
+    SqlOptions options;
+    options.associative = true;
     SqlResults results(output, options);
     results.done({});
     results.columns({{"a\"{", "boolean"}, {"b", ""}});

@@ -38,30 +38,29 @@ TEST(Parser, Request_ByteByByte_IsTheSame) {
   EXPECT_FALSE(parser.begun());
 }
 
-TEST(Routes, Path_IsFoundBeforeAPrefix_AndALongPrefixBeforeAShortOne) {
-  std::string called;
-  const auto named = [&](const char* name) {
-    return [&called, name](const Request&, const std::shared_ptr<Answer>&) { called = name; };
-  };
+TEST(Routes, Request_GetsTheFirstRowThatMatches) {
   Routes routes;
-  routes.add("GET", "/db/*", named("all"));
-  routes.add("GET", "/db/x/*", named("below x"));
-  routes.add("GET", "/db/query", named("query"), Access::kPublic);
-  const auto call = [&](const std::string& method, const std::string& path) {
-    called = "none";
+  routes.add({"GET", "/db[/{name}]/query"});
+  routes.add({"POST", "/db[/{name}]/execute"});
+  routes.add({"GET", "/db/{rest...}"});
+  routes.add({"GET", "/topics/{topic...}"});
+  routes.add({"GET", "/ping", {Access::Check::kNone}});
+  const auto row = [&](const std::string& method, const std::string& path) {
     const Routes::Found found = routes.find(method, path);
-    if (found.handler != nullptr) (*found.handler)({}, nullptr);
-    return called;
+    return found.route != nullptr ? found.route->path + " " + found.path_part : "allows " + found.allowed;
   };
-  EXPECT_EQ(call("GET", "/db/query"), "query");
-  EXPECT_EQ(call("HEAD", "/db/query"), "query");
-  EXPECT_EQ(call("GET", "/db/query/more"), "all");
-  EXPECT_EQ(call("GET", "/db/x/y/z"), "below x");
-  EXPECT_EQ(call("POST", "/db/x/y"), "none");
-  EXPECT_EQ(call("GET", "/db"), "none");
-  EXPECT_EQ(routes.find("POST", "/db/x/y").allowed, "GET, HEAD");
-  EXPECT_EQ(routes.find("GET", "/other").allowed, "");
-  EXPECT_EQ(routes.find("GET", "/db/query").access, Access::kPublic);
+  EXPECT_EQ(row("GET", "/db/query"), "/db/query ");
+  EXPECT_EQ(row("HEAD", "/db/query/"), "/db/query ");
+  EXPECT_EQ(row("GET", "/db/query//query"), "/db/{name}/query query");
+  EXPECT_EQ(row("GET", "/db/{name}/query"), "/db/{name}/query {name}");
+  EXPECT_EQ(row("GET", "/db/x/y/query"), "/db/{rest...} x/y/query");
+  EXPECT_EQ(row("GET", "/db/x/execute"), "/db/{rest...} x/execute");
+  EXPECT_EQ(row("GET", "/topics/a//b/"), "/topics/{topic...} a//b/");
+  EXPECT_EQ(row("GET", "/db/execute"), "allows POST");
+  EXPECT_EQ(row("PUT", "/db/x/execute"), "allows GET, HEAD, POST");
+  for (const char* const path : {"", "/db", "/pin", "/ping/", "//ping"}) EXPECT_EQ(row("GET", path), "allows ") << path;
+  EXPECT_EQ(routes.find("GET", "/ping").check, Access::Check::kNone);
+  EXPECT_EQ(routes.find("POST", "/ping").check, Access::Check::kOwner);
 }
 
 TEST(Duration, Text_OfGo_IsUnderstood) {

@@ -50,23 +50,24 @@ class ServerTest : public testing::Test {
     ASSERT_TRUE(listening) << to_string(listening.error());
     server_ = std::move(*listening);
     Routes routes;
-    routes.add(
-        "GET", "/ping",
+    const auto get = [&routes](const char* path, Handler handler, Access access = {}) {
+      routes.add({"GET", path, access, {}, BodyLimit::kSmall, std::move(handler)});
+    };
+    get("/ping",
         [](const Request&, const std::shared_ptr<Answer>& answer) { answer->send(200, "text/plain", "pong\n"); },
-        Access::kPublic);
+        {Access::Check::kNone});
     const Handler echo = [](const Request& request, const std::shared_ptr<Answer>& answer) {
       answer->send(
           200, "text/plain",
           request.method + " " + request.path + " " + request.parameter("a") + " " + request.user + " " + request.body);
     };
-    routes.add("GET", "/echo", echo);
-    routes.add("POST", "/echo", echo);
-    routes.allow_large_body("/echo");
-    routes.add("GET", "/later/*", [this](const Request& request, std::shared_ptr<Answer> answer) {
+    get("/echo", echo);
+    routes.add({"POST", "/echo", {}, {}, BodyLimit::kLarge, echo});
+    get("/later/{rest...}", [this](const Request& request, std::shared_ptr<Answer> answer) {
       threads_.emplace_back(
           [path = request.path, answer = std::move(answer)] { answer->send(200, "text/plain", path); });
     });
-    routes.add("GET", "/parts", [this](const Request& request, std::shared_ptr<Answer> answer) {
+    get("/parts", [this](const Request& request, std::shared_ptr<Answer> answer) {
       const auto count = static_cast<std::size_t>(std::atoi(request.parameter("count").c_str()));
       threads_.emplace_back([this, count, answer = std::move(answer)] {
         answer->begin(200, {{"Content-Type", "text/plain"}});
@@ -77,16 +78,17 @@ class ServerTest : public testing::Test {
         ended_.notify_all();
       });
     });
-    routes.add("GET", "/half", [](const Request&, const std::shared_ptr<Answer>& answer) {
+    get("/half", [](const Request&, const std::shared_ptr<Answer>& answer) {
       answer->begin(200, {{"Content-Type", "text/plain"}});
     });
-    routes.add("GET", "/hold",
-               [this](const Request&, std::shared_ptr<Answer> answer) { held_.push_back(std::move(answer)); });
-    routes.add("GET", "/parrot", [this](const Request&, const std::shared_ptr<Answer>& answer) {
+    get("/hold", [this](const Request&, std::shared_ptr<Answer> answer) { held_.push_back(std::move(answer)); });
+    get("/parrot", [this](const Request&, const std::shared_ptr<Answer>& answer) {
       answer->upgrade(kServiceProtocol, std::make_shared<Parrot>(answer, parrots_));
     });
-    routes.add("GET", "/nothing", [](const Request&, const std::shared_ptr<Answer>&) {});
-    add_session_routes(routes, *server_);
+    get("/nothing", [](const Request&, const std::shared_ptr<Answer>&) {});
+    const Access any{Access::Check::kHandler};
+    routes.add({"POST", "/session", any, {}, BodyLimit::kSmall, std::bind_front(begin_session, std::ref(*server_))});
+    routes.add({"DELETE", "/session", any, {}, BodyLimit::kSmall, std::bind_front(end_session, std::ref(*server_))});
     server_->start(std::move(routes));
   }
   void TearDown() override {

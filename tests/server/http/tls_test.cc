@@ -22,10 +22,10 @@ class TlsServer : public testing::Test {
     ASSERT_TRUE(listening) << to_string(listening.error());
     server_ = std::move(*listening);
     Routes routes;
-    routes.add("POST", "/echo", [](const Request& request, const std::shared_ptr<Answer>& answer) {
+    const Handler echo = [](const Request& request, const std::shared_ptr<Answer>& answer) {
       answer->send(200, "text/plain", request.body);
-    });
-    routes.allow_large_body("/echo");
+    };
+    routes.add({"POST", "/echo", {}, {}, BodyLimit::kLarge, echo});
     server_->start(std::move(routes));
   }
   // Everything that the server says to `text`, until it hangs up.

@@ -1,17 +1,17 @@
 // See sql_threads.h. A baton is "<node>.<number of the stream>.<32 random hexadecimal digits>".
-#include "server/api/sql/sql_threads.h"
+#include "server/sql/sql_threads.h"
 
 #include <algorithm>
 #include <array>
 #include <exception>
 #include <utility>
 
+#include "base/clients/share.h"
 #include "base/log.h"
 #include "base/text/hex.h"
 #include "net/crypto.h"
-#include "server/http/share.h"
 
-namespace http {
+namespace sql {
 namespace {
 
 constexpr std::size_t kWaitingMax = 1000;  // requests; each holds its statements in memory
@@ -40,7 +40,7 @@ base::Result<SqlThreads::Place*> SqlThreads::find(const std::string& baton) {
                               " s, or the node was restarted; what it had not committed was rolled back, run it again");
 }
 
-bool SqlThreads::has_its_share(const Account* user) const {
+bool SqlThreads::has_its_share(Sharer user) const {
   if (user == nullptr) return false;
   std::size_t held = 0;
   std::size_t used = 0;  // not those of others that only stand idle: they give way
@@ -48,11 +48,17 @@ bool SqlThreads::has_its_share(const Account* user) const {
     if (place->is_held_by(user)) ++held;
     if (place->is_held_by(user) || place->requests > 0 || place->in_transaction) ++used;
   }
-  return has_share(held, used, kind_.threads_max);
+  return base::has_share(held, used, kind_.threads_max);
+}
+
+bool SqlThreads::has_share_of_queue(Sharer user) const {
+  const auto is_its = [user](const Waiting& each) { return each.user == user; };
+  const auto held = user == nullptr ? 0 : std::count_if(waiting_.begin(), waiting_.end(), is_its);
+  return base::has_share(static_cast<std::size_t>(held), waiting_.size(), kWaitingMax);
 }
 
 // The one that was used last: its connection is open. Else a new one; else one that only stands idle.
-SqlThreads::Place* SqlThreads::free_place(const Account* user) {
+SqlThreads::Place* SqlThreads::free_place(Sharer user) {
   const bool only_its_own = has_its_share(user);
   Place* free = nullptr;
   Place* idle = nullptr;
@@ -84,12 +90,12 @@ base::Status SqlThreads::give(Place& place, Work work, Begins begins) {
   return {};
 }
 
-bool SqlThreads::full(const Account* user) {
+bool SqlThreads::full(Sharer user) {
   const base::MutexLock lock(mutex_);
-  return has_share_of_queue(waiting_, user, kWaitingMax);
+  return has_share_of_queue(user);
 }
 
-base::Status SqlThreads::run(const std::string& baton, const Account* user, Work work) {
+base::Status SqlThreads::run(const std::string& baton, Sharer user, Work work) {
   const base::MutexLock lock(mutex_);
   if (stopping_) return node_is_stopping();
   if (!baton.empty()) {
@@ -100,7 +106,7 @@ base::Status SqlThreads::run(const std::string& baton, const Account* user, Work
     place->user = user;
     return give(*place, std::move(work), Begins::kYes);
   }
-  if (kind_.has_batons && has_share_of_queue(waiting_, user, kWaitingMax))
+  if (kind_.has_batons && has_share_of_queue(user))
     return base::make_error(base::Code::kBusy, "the streams of this node are busy, and " +
                                                    std::to_string(waiting_.size()) +
                                                    " requests wait for one; nothing was applied, try again later");
@@ -195,4 +201,4 @@ bool SqlThreads::stop(base::Micros deadline) {
   return true;
 }
 
-}  // namespace http
+}  // namespace sql

@@ -1,5 +1,5 @@
 // See sql_router.h.
-#include "server/api/sql/sql_router.h"
+#include "server/sql/sql_router.h"
 
 #include <algorithm>
 #include <atomic>
@@ -8,15 +8,13 @@
 #include <utility>
 
 #include "cache/answers.h"
-#include "exec/connection.h"
 #include "exec/sandbox/sql_outline.h"
-#include "exec/statements.h"
 #include "exec/submit.h"
 #include "node/forward/execution.h"
 #include "pages/tx.h"
 #include "vfs/activity/served_statement.h"
 
-namespace http {
+namespace sql {
 namespace {
 
 constexpr std::size_t kReadThreadsMax = 32;
@@ -24,13 +22,14 @@ constexpr std::size_t kScannedMax = std::size_t{64} << 10;  // bytes of SQL: a l
 
 // Nothing: the leader gets it at once. A write that passes only takes longer: the read-only connection finds it out.
 std::optional<exec::Request> decode_likely_read(base::ByteView encoded) {
-  if (!exec::may_only_read(exec::first_sql(encoded, kScannedMax))) return std::nullopt;
+  if (exec::effect_of(exec::first_sql(encoded, kScannedMax)) == exec::SqlEffect::kWrites) return std::nullopt;
   if (encoded.size() > node::kRequestBytesMax || sqlite3_set_authorizer == nullptr) return std::nullopt;
   auto request = exec::decode_request(encoded);
   if (!request || request->kind == exec::RequestKind::kDump) return std::nullopt;
   std::size_t left = kScannedMax;
   for (const exec::Statement& statement : request->statements) {
-    if (!exec::may_only_read(std::string_view(statement.sql).substr(0, left))) return std::nullopt;
+    if (exec::effect_of(std::string_view(statement.sql).substr(0, left)) == exec::SqlEffect::kWrites)
+      return std::nullopt;
     left -= std::min(left, statement.sql.size());
   }
   return std::move(*request);
@@ -45,7 +44,7 @@ base::Error read_not_begun() {
 }  // namespace
 
 // One request that may only read. The first of answer() and take_done() counts.
-class SqlRouter::Read final : public Waiter {
+class SqlRouter::Read final : public base::Waiter {
  public:
   Read(base::Lane& loop, Done done) : loop_(loop), done_(std::move(done)) {}
 
@@ -56,10 +55,8 @@ class SqlRouter::Read final : public Waiter {
       loop_.post([done = std::move(done), reply = std::move(reply)]() mutable { done(std::move(reply)); });
   }
   [[nodiscard]] bool gone() const override { return answered_ || (sender.client && sender.client->gone()); }
-  void give_up(int /*status*/, const std::string& why) const override {
-    const std::string cancelled = base::to_string(base::make_error(base::Code::kInterrupted, ""));
-    if (why.starts_with(cancelled))
-      return answer(base::make_error(base::Code::kInterrupted, why.substr(cancelled.size())));
+  void give_up(const base::Error& why) const override {
+    if (why.code != base::Code::kTimeout) return answer(why);
     base::Error error = exec::out_of_time(exec::Confined::kForwarded);
     error.message += ", and cannot be interrupted where it is; not applied";
     answer(std::move(error));
@@ -78,72 +75,56 @@ class SqlRouter::Read final : public Waiter {
   mutable std::atomic<bool> answered_{false};
 };
 
-// The read-only connection of one thread, to the database of its last request.
-class SqlRouter::Session final : public SqlSession {
- public:
-  explicit Session(SqlSite site) : site_(site) {}
-
-  // Nothing: the leader must run it, because it writes, or because this node cannot read the database.
-  std::optional<base::Result<exec::Answer>> run(const Read& read) {
-    read_ = &read;
-    if (!open(read.database)) return std::nullopt;
-    const base::Micros until = std::min(
-        read.limit, site_.node.now() + exec::time_limit(read.request, site_.node.config().statement_timeout_ms));
-    std::optional<SqlWatch::Watched> watched;
-    watched.emplace(site_.watch,
-                    SqlWatch::Statement{statements_->db(), read.request.statements.front().sql.c_str(), read.database,
-                                        read.sender.who.user, &read, until, false, &read.sender.who});
-    auto answer = statements_->read(read.request, until);
-    // An early cancel fails the start of the snapshot. The leader would run the request as a new one.
-    if (const base::Status allowed = vfs::ServedStatement::current()->may_go_on(); !answer && !allowed)
-      answer.emplace(allowed.error());
-    const bool was_ended = !watched->end() || watched->was_interrupted() ||
-                           (answer && !*answer && answer->error().code == base::Code::kInterrupted);
-    watched.reset();  // it uses the connection
-    if (was_ended || !answer || sqlite3_get_autocommit(statements_->db()) == 0) rest();
-    return answer;
-  }
-  void rest() override {
-    statements_.reset();
-    read_ = nullptr;
-  }
-
- private:
-  bool open(const std::string& database) {
-    const auto id = site_.node.database_id(database);
-    if (!id || id != id_ || base::sqlite_is_gone()) statements_.reset();
-    if (statements_) return true;
-    auto db = exec::open_connection(exec::uri_of(database, site_.node.config().node_id) + "&mode=ro",
-                                    SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX);
-    if (!db) return false;
-    id_ = id;
-    statements_ = std::make_unique<exec::Statements>(std::move(*db), [this]() -> base::Status {
-      if (site_.stopping) return node_is_stopping();
-      return read_->gone() ? base::make_error(base::Code::kInterrupted, "the client has gone") : base::ok();
-    });
-    if (statements_->broken()) statements_.reset();
-    return statements_ != nullptr;
-  }
-
-  const SqlSite site_;
-  const Read* read_ = nullptr;  // valid inside run()
-  std::optional<base::DatabaseId> id_;
-  std::unique_ptr<exec::Statements> statements_;
-};
-
-SqlRouter::SqlRouter(node::Node& node, base::Lane& loop, exec::Scratch& scratch, SqlWatch& watch)
+SqlRouter::SqlRouter(node::Node& node, base::Lane& loop, exec::Scratch& scratch)
     : node_(node),
       loop_(loop),
       scratch_(scratch),
-      watch_(watch),
-      threads_({"hql-read", kReadThreadsMax, false, make_session<Session>}, node, watch) {}
+      watch_(node),
+      threads_({"hql-read", kReadThreadsMax, false, make_session<SqlConnections>}, node, watch_) {}
+
+bool SqlRouter::run(Sharer user, Work work) {
+  auto on_session = [work = std::move(work)](SqlSession& session, const std::string&) {
+    auto& connections = static_cast<SqlConnections&>(session);
+    work(connections);
+    connections.tidy();
+    return base::Task();
+  };
+  return threads_.run("", user, std::move(on_session)).has_value();
+}
+
+void SqlRouter::run_fresh(const Context& context, Work work, std::function<void(const base::Error&)> failed) {
+  const base::Micros deadline = node_.now() + context.timeout_or(node_.commit_timeout());
+  auto then = [this, user = context.sharer, work = std::move(work),
+               failed = std::move(failed)](const base::Status& fresh) mutable {
+    if (!fresh) return failed(fresh.error());
+    if (!run(user, std::move(work))) failed(node_is_stopping());
+  };
+  if (!context.seen) return exec::when_known(node_, context.database, context.level, deadline, std::move(then));
+  node_.wait_applied(*context.seen, deadline, [this, context, deadline, then](const base::Status& applied) mutable {
+    if (!applied) return then(applied);
+    auto freshen = [this, context, deadline, then = std::move(then)](const base::Status& readable) mutable {
+      readable ? exec::when_known(node_, context.database, context.level, deadline, std::move(then)) : then(readable);
+    };
+    node_.wait_readable(context.database, *context.seen, deadline, std::move(freshen));
+  });
+}
+
+void SqlRouter::query(const Context& context, exec::Statement source, std::shared_ptr<const base::Waiter> client,
+                      const std::function<void(base::Result<base::Bytes>)>& done) {
+  if (full(context.sharer))
+    return done(base::make_error(base::Code::kBusy, "too many reads wait on this node; try again later"));
+  auto work = [context, source = std::move(source), client = std::move(client), done](SqlConnections& connections) {
+    const auto connection = connections.open(context.database);
+    done(connection ? (*connection)->json_rows(source, context, *client) : connection.error());
+  };
+  run_fresh(context, std::move(work), done);
+}
 
 void SqlRouter::submit(Sender sender, std::string database, base::Bytes request, base::Micros deadline, Done done) {
   if (database.empty()) database = node_.config().filename_db;
   auto decoded = decode_likely_read(request);
   if (!decoded || !pages::valid_database_name(database))
-    return exec::submit(node_, scratch_, std::move(sender.who), std::move(database), std::move(request), deadline,
-                        std::move(done));
+    return send_to_leader(std::move(sender.who), database, std::move(request), deadline, std::move(done));
   const auto read = std::make_shared<Read>(loop_, std::move(done));
   read->database = std::move(database);
   read->request = std::move(*decoded);
@@ -183,33 +164,63 @@ void SqlRouter::start(const Shared& read) {
   if (threads_.full(read->sender.sharer))
     return read->answer(
         base::make_error(base::Code::kBusy, "too many reads wait on this node; not applied; try again later"));
-  const auto run = [this, read](SqlSession& session) {
-    if (!read->is_queued.exchange(false)) return;
-    const auto answer = static_cast<Session&>(session).run(*read);
-    if (!answer) return forward(read);
-    if (!*answer) return read->answer(answer->error());
-    node::ExecuteReply reply;
-    reply.body = encode(**answer);
-    read->answer(std::move(reply));
-  };
   read->is_queued = true;
-  const base::Status taken = threads_.run("", read->sender.sharer, [run, read](SqlSession& session, const auto&) {
+  const bool taken = run(read->sender.sharer, [this, read](SqlConnections& connections) {
     try {
-      run(session);
+      if (read->is_queued.exchange(false)) run_here(read, connections);
     } catch (const std::bad_alloc&) {
-      session.rest();
+      connections.rest();
       read->answer(base::Error{base::Code::kSql, "out of memory", SQLITE_NOMEM});
     }
-    return base::Task();
   });
-  if (!taken) read->answer(taken.error());
+  if (!taken) read->answer(node_is_stopping());
+}
+
+// The leader gets it after all if it writes, or if this node cannot read the database.
+void SqlRouter::run_here(const Shared& read, SqlConnections& connections) {
+  exec::Statements* const statements = connections.open_for_request(read->database, *read);
+  if (statements == nullptr) return forward(read);
+  const base::Micros until =
+      std::min(read->limit, node_.now() + exec::time_limit(read->request, node_.config().statement_timeout_ms));
+  std::optional<SqlWatch::Watched> watched;
+  watched.emplace(watch_,
+                  SqlWatch::Statement{statements->db(), read->request.statements.front().sql.c_str(), read->database,
+                                      read->sender.who.user, read.get(), until, false, &read->sender.who});
+  auto answer = statements->read(read->request, until);
+  // An early cancel fails the start of the snapshot. The leader would run the request as a new one.
+  if (const base::Status allowed = vfs::ServedStatement::current()->may_go_on(); !answer && !allowed)
+    answer.emplace(allowed.error());
+  const bool was_ended = !watched->end() || watched->was_interrupted() ||
+                         (answer && !*answer && answer->error().code == base::Code::kInterrupted);
+  watched.reset();  // it uses the connection
+  if (was_ended || !answer || sqlite3_get_autocommit(statements->db()) == 0) connections.close_for_request();
+  if (!answer) return forward(read);
+  if (!*answer) return read->answer(answer->error());
+  read->answer(node::ExecuteReply{.body = encode(**answer)});
 }
 
 void SqlRouter::forward(const Shared& read) {
   base::Bytes request = encode(read->request);
   if (Done done = read->take_done())
-    exec::submit(node_, scratch_, read->sender.who, read->database, std::move(request), read->deadline,
-                 std::move(done));
+    send_to_leader(read->sender.who, read->database, std::move(request), read->deadline, std::move(done));
+}
+
+// A write creates its database; a read never does.
+void SqlRouter::send_to_leader(vfs::Client who, const std::string& database, base::Bytes request, base::Micros deadline,
+                               Done done) {
+  if (database == node_.config().filename_db || !pages::valid_database_name(database) || node_.database_id(database))
+    return node_.execute_for(std::move(who), database, std::move(request), deadline, std::move(done));
+  const auto kept = std::make_shared<base::Bytes>(std::move(request));  // by the steps, which run one after another
+  const auto send_if = [&node = node_, who, database, kept, deadline, done](const base::Result<bool>& may_run) {
+    if (!may_run) return done(may_run.error());
+    if (*may_run) return node.execute_for(who, database, std::move(*kept), deadline, done);
+    done(base::make_error(base::Code::kNotFound,
+                          "no database \"" + database + "\"; hql_databases lists them, the first write creates one"));
+  };
+  node_.find_database(database, vfs::Purpose::kUse, deadline, [this, kept, deadline, send_if](const auto& presence) {
+    const base::Result<bool> exists = presence.exists();
+    exists && !*exists ? scratch_.would_write(*kept, deadline, send_if) : send_if(exists);
+  });
 }
 
 void SqlRouter::enlist(const Shared& read) {
@@ -246,4 +257,4 @@ void SqlRouter::finish() {
   for (const Shared& read : reads()) read->answer(node_is_stopping());
 }
 
-}  // namespace http
+}  // namespace sql

@@ -1,22 +1,20 @@
 // See sql_watch.h.
-#include "server/api/sql/sql_watch.h"
+#include "server/sql/sql_watch.h"
 
 #include <utility>
 
 #include "base/log.h"
 #include "exec/sandbox/sql_outline.h"
 
-namespace http {
+namespace sql {
 namespace {
 
 // Processor time since the limit. A statement that waits, for its client or for a lock, has limits of its own.
 constexpr base::Micros kInterruptAfter = 20 * base::kMillisecond;
 constexpr base::Micros kRunawayAfter = 200 * base::kMillisecond;
 
-// No status of 500 or more: clients would send the statement to the next node.
-constexpr int kRunawayStatus = 400;
 constexpr char kRunawayError[] =
-    "hiqlite: HQL_TIMEOUT: a statement ran longer than its limit (db_timeout, statement_timeout_ms, or `time_ms` of "
+    "a statement ran longer than its limit (db_timeout, statement_timeout_ms, or `time_ms` of "
     "the user), and cannot be interrupted where it is. It is not applied, nor is its transaction or what follows it; "
     "what was committed before it stays. Give its functions shorter values";
 
@@ -65,7 +63,7 @@ void SqlWatch::look() {
       if (!becomes_runaway(*watched, node_.now())) continue;
       const Statement& statement = watched->statement_;
       const base::Status allowed = watched->served_.may_go_on();
-      statement.client->give_up(kRunawayStatus, allowed ? kRunawayError : base::to_string(allowed.error()));
+      statement.client->give_up(allowed ? base::make_error(base::Code::kTimeout, kRunawayError) : allowed.error());
       news.push_back("database " + std::string(statement.database) + ": a statement" +
                      (statement.user.empty() ? "" : " of user \"" + std::string(statement.user) + "\"") +
                      " is past its limit, and cannot be interrupted where it is: " + exec::outline_of(statement.sql));
@@ -91,4 +89,4 @@ std::vector<SqlWatch::Runaway> SqlWatch::runaways() const {
   return found;
 }
 
-}  // namespace http
+}  // namespace sql

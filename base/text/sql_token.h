@@ -1,4 +1,4 @@
-// The tokens of an SQL text, for sql_outline.h and for the markers in migrations. Any text is taken. Pure.
+// The tokens of an SQL text: the only tokenizer beside SQLite's. Any text is taken. Pure.
 #pragma once
 
 #include <algorithm>
@@ -6,7 +6,7 @@
 #include <cstdint>
 #include <string_view>
 
-namespace exec {
+namespace base {
 
 struct Token {
   enum class Kind : std::uint8_t { kSpace, kValue, kOther };  // a comment is space
@@ -40,4 +40,10 @@ inline Token first_token(std::string_view sql) {
           std::string_view(sql.begin(), std::find_if_not(sql.begin(), sql.end(), is_of_word))};
 }
 
-}  // namespace exec
+inline std::string_view without_leading_space(std::string_view sql) {
+  for (Token token{}; !sql.empty() && (token = first_token(sql)).kind == Token::Kind::kSpace;)
+    sql.remove_prefix(token.text.size());
+  return sql;
+}
+
+}  // namespace base

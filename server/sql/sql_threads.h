@@ -1,5 +1,5 @@
-// SqlThreads: threads that run SQL of HTTP clients, each with a session of its own, and the queue in front of them. They start when they are
-// needed. A user gets only its share of the threads and of the queue (server/http/share.h): a statement may never end, and the others must go on.
+// SqlThreads: threads that run SQL of clients, each with a session of its own, and the queue in front of them. They start when they are
+// needed. A user gets only its share of the threads and of the queue (base/clients/share.h): a statement may never end, and the others must go on.
 //
 // A session that stays open behind its request is a stream. While one waits for the end of another's transaction, that one still gets its
 // COMMIT. A client names its stream by a baton, which is good for one request. Streams that stand idle are given up.
@@ -25,14 +25,12 @@
 #include "base/mutex.h"
 #include "base/result.h"
 #include "node/node.h"
-#include "server/api/sql/sql_connection.h"
+#include "server/sql/sql_connection.h"
 
-namespace http {
+namespace sql {
 
 inline constexpr base::Micros kIdleMax =
     10 * base::kSecond;  // an open transaction keeps others from writing for so long
-
-class Account;
 
 class SqlThreads {
  public:
@@ -53,10 +51,10 @@ class SqlThreads {
   SqlThreads& operator=(const SqlThreads&) = delete;
 
   // So much waits that no new request should be taken.
-  [[nodiscard]] bool full(const Account* user);
-  // Any thread; never waits. `baton` empty: on a closed session, as soon as there is one. `user`: Caller::sharer(). Errors: kStopped. With
+  [[nodiscard]] bool full(Sharer user);
+  // Any thread; never waits. `baton` empty: on a closed session, as soon as there is one. Errors: kStopped. With
   // batons also kNotFound: there is no stream with this baton any more; kBusy: it would have to wait, and the queue is full().
-  base::Status run(const std::string& baton, const Account* user, Work work);
+  base::Status run(const std::string& baton, Sharer user, Work work);
   // Interrupts what runs, drops what waits, rolls back, closes the connections and joins the threads. Idempotent. False: at `deadline` a statement
   // still runs, inside a function that cannot be interrupted. Then this object, and all that it uses, must stay as long as the process.
   bool stop(base::Micros deadline);
@@ -68,23 +66,24 @@ class SqlThreads {
     std::unique_ptr<SqlSession> session;  // on the lane
     // Under the mutex:
     std::size_t number = 0;
-    std::string secret;             // of its next baton; empty: free
-    const Account* user = nullptr;  // who has it, or had it last
-    std::size_t requests = 0;       // that have not ended
-    bool in_transaction = false;    // after the last request
+    std::string secret;           // of its next baton; empty: free
+    Sharer user = nullptr;        // who has it, or had it last
+    std::size_t requests = 0;     // that have not ended
+    bool in_transaction = false;  // after the last request
     base::Micros idle_since = 0;
     bool watched = false;  // a timer is set
-    [[nodiscard]] bool is_held_by(const Account* who) const { return user == who && (requests > 0 || !secret.empty()); }
+    [[nodiscard]] bool is_held_by(Sharer who) const { return user == who && (requests > 0 || !secret.empty()); }
   };
 
   struct Waiting {
     Work work;
-    const Account* user;
+    Sharer user;
   };
 
-  [[nodiscard]] bool has_its_share(const Account* user) const REQUIRES(mutex_);
+  [[nodiscard]] bool has_its_share(Sharer user) const REQUIRES(mutex_);
+  [[nodiscard]] bool has_share_of_queue(Sharer user) const REQUIRES(mutex_);
   base::Result<Place*> find(const std::string& baton) REQUIRES(mutex_);
-  Place* free_place(const Account* user) REQUIRES(mutex_);
+  Place* free_place(Sharer user) REQUIRES(mutex_);
   base::Status give(Place& place, Work work, Begins begins) REQUIRES(mutex_);
   void serve_waiting(Place& place) REQUIRES(mutex_);
   void serve(Place& place, const Work& work, const std::string& baton, Begins begins);
@@ -103,4 +102,4 @@ class SqlThreads {
   std::deque<Waiting> waiting_ GUARDED_BY(mutex_);
 };
 
-}  // namespace http
+}  // namespace sql

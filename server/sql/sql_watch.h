@@ -1,4 +1,4 @@
-// SqlWatch: ends runaways among the statements that this node runs for its HTTP clients (ARCHITECTURE 5.4). A runaway is past its time limit and
+// SqlWatch: ends runaways among the statements that this node runs for its clients (ARCHITECTURE 5.4). A runaway is past its time limit and
 // computes on, inside a function of SQLite that cannot be interrupted. Its client gets an error, it can commit nothing, and the status shows it.
 //
 //   in time --limit is over, client has gone, or hql_cancel()--> late --computes on--> interrupted --computes on--> runaway
@@ -9,14 +9,14 @@
 #include <string_view>
 #include <vector>
 
+#include "base/clients/waiter.h"
 #include "base/mutex.h"
 #include "base/sqlite.h"
 #include "exec/sandbox/overrun.h"
 #include "node/node.h"
-#include "server/http/request.h"
 #include "vfs/activity/served_statement.h"
 
-namespace http {
+namespace sql {
 
 class SqlWatch {
  public:
@@ -27,7 +27,7 @@ class SqlWatch {
     const char* sql = "";
     std::string_view database;
     std::string_view user;
-    const Waiter* client = nullptr;
+    const base::Waiter* client = nullptr;
     base::Micros deadline = 0;
     bool writes = false;                   // it does, or its transaction has
     const vfs::Client* process = nullptr;  // as in vfs::ServedStatement
@@ -81,4 +81,4 @@ class SqlWatch {
   std::vector<Watched*> all_ GUARDED_BY(mutex_);
 };
 
-}  // namespace http
+}  // namespace sql

@@ -1,5 +1,5 @@
-// A connection for HTTP clients: what they add to the sandbox. A statement ends when its client has gone, and a runaway commits nothing.
-// server/api/sql/sql_readers.h owns read-only ones, server/api/hrana/stream.h one that writes; all on that thread.
+// A connection for clients: what they add to the sandbox. A statement ends when its client has gone, and a runaway commits nothing.
+// server/sql/sql_router.h owns read-only ones, server/api/hrana/stream.h one that writes; all on that thread.
 #pragma once
 
 #include <atomic>
@@ -16,12 +16,12 @@
 #include "exec/results.h"
 #include "exec/sandbox/sandbox.h"
 #include "exec/sandbox/statistics.h"
+#include "exec/statements.h"
 #include "node/node.h"
-#include "server/api/sql/sql_options.h"
-#include "server/api/sql/sql_output.h"
-#include "server/api/sql/sql_watch.h"
+#include "server/sql/context.h"
+#include "server/sql/sql_watch.h"
 
-namespace http {
+namespace sql {
 
 // What the connections of one group of threads have around them. All of it must outlive them.
 struct SqlSite {
@@ -39,20 +39,22 @@ class SqlConnection {
   SqlConnection(const SqlConnection&) = delete;
   SqlConnection& operator=(const SqlConnection&) = delete;
 
-  // Runs the statements one after the other. What each did or why it failed goes to `sink`. `options` has the limits.
-  void read(const std::vector<exec::Statement>& statements, const SqlOptions& options, const SqlOutput& client,
+  // Runs the statements one after the other. What each did or why it failed goes to `sink`. `context` has the limits.
+  void read(const std::vector<exec::Statement>& statements, const Context& context, const base::Waiter& client,
             exec::ResultSink& sink);
   // Whether all of them only read. False also when one cannot be compiled here.
-  bool only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options, const Answer& client);
-  // VACUUM, on a connection that may write. `options` has the limits.
-  base::Status vacuum(const SqlOptions& options, const Answer& client, exec::ResultSink& sink);
+  bool compiles_as_read(const std::vector<exec::Statement>& statements, const Context& context,
+                        const base::Waiter& client);
+  // The rows of one statement as hql_query() shows them, with a line break behind each. kArgument: it writes.
+  base::Result<base::Bytes> json_rows(const exec::Statement& source, const Context& context,
+                                      const base::Waiter& client);
+  // VACUUM, on a connection that may write. `context` has the limits.
+  base::Status vacuum(const Context& context, const base::Waiter& client, exec::ResultSink& sink);
   [[nodiscard]] sqlite3* db() const { return sandbox_.db(); }
 
   // --- for a caller that runs the statements itself ---
-  // Whose SQL comes from now on, and what it sees.
-  void serve(const std::string& user, exec::Sees sees);
   // SQL of `client` is compiled and run from now on, for `limit` at most (0: statement_timeout_ms). Until end_turn().
-  void begin_turn(const Answer& client, base::Micros limit);
+  void begin_turn(const Context& context, const base::Waiter& client, base::Micros limit);
   void end_turn();
   // Makes the connection see the schema that a read would see now. It leaves a transaction as it is.
   base::Status refresh_schema();
@@ -77,7 +79,6 @@ class SqlConnection {
   // Calls `work`, which compiles or runs `sql`, under the eyes of the watch.
   template <class Work>
   auto watched(const char* sql, const Work& work) -> decltype(work());
-  base::Status step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names);
   // Compiles the statements of a text in turn, and calls `run` with each and the text behind it. kRefused: one would write.
   base::Status for_each_read(const std::string& sql,
                              const std::function<base::Status(sqlite3_stmt*, std::string_view)>& run);
@@ -88,7 +89,7 @@ class SqlConnection {
   exec::Sandbox sandbox_;
   exec::Statistics statistics_;
   std::string user_;
-  const Answer* client_ = nullptr;        // of the statement that runs
+  const base::Waiter* client_ = nullptr;  // of the statement that runs
   SqlWatch::Watched* watched_ = nullptr;  // the statement that runs
   bool ends_with_commit_ = false;  // if it has one. A SELECT goes on after that of a function, such as optimize()
   bool has_written_ = false;       // in the open transaction
@@ -97,7 +98,7 @@ class SqlConnection {
   bool given_up_ = false;           // it had a runaway, and runs nothing more
 };
 
-// What one thread of server/api/sql/sql_threads.h keeps between its requests.
+// What one thread of server/sql/sql_threads.h keeps between its requests.
 class SqlSession {
  public:
   virtual ~SqlSession() = default;
@@ -116,19 +117,26 @@ std::unique_ptr<SqlSession> make_session(SqlSite site) {
   return std::make_unique<Session>(site);
 }
 
+// The session of a thread that reads.
 class SqlConnections final : public SqlSession {
  public:
   explicit SqlConnections(SqlSite site) : site_(site) {}
 
-  // The connection to that database, with its current schema; "" is `filename_db`. kNotFound: there is none of that name.
+  // The connection to that database, with its current schema. kNotFound: there is none of that name.
   // Where nothing was written yet, `filename_db` is an empty database. Others: SQLite's and the node's.
-  base::Result<SqlConnection*> open(std::string database);
-  // Runs VACUUM on a new connection to that database, which must exist. What it did goes to `sink`. Errors: SQLite's and the node's.
-  base::Status vacuum(const std::string& database, const SqlOptions& options, const Answer& client,
-                      exec::ResultSink& sink);
+  base::Result<SqlConnection*> open(const std::string& database);
+  // The same for a request in the executor's format, which has the executor's rules. Its statements end when `client` has gone.
+  // Null: this node cannot read the database.
+  exec::Statements* open_for_request(const std::string& database, const base::Waiter& client);
+  void close_for_request() { statements_.reset(); }
+  // Runs VACUUM on a new connection to the database, which must exist. What it did goes to `sink`. Errors: SQLite's and the node's.
+  base::Status vacuum(const Context& context, const base::Waiter& client, exec::ResultSink& sink);
   // Closes those that should not be used again.
   void tidy();
-  void rest() override { open_.clear(); }
+  void rest() override {
+    open_.clear();
+    statements_.reset();
+  }
   void close_dropped() override;
 
  private:
@@ -137,7 +145,10 @@ class SqlConnections final : public SqlSession {
     std::unique_ptr<SqlConnection> connection;
   };
   const SqlSite site_;
-  std::map<std::string, Open> open_;  // by name
+  std::map<std::string, Open> open_;              // by name
+  std::unique_ptr<exec::Statements> statements_;  // of the last open_for_request(), as the next two
+  std::optional<base::DatabaseId> statements_id_;
+  const base::Waiter* client_ = nullptr;
 };
 
-}  // namespace http
+}  // namespace sql

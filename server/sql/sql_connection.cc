@@ -1,21 +1,24 @@
 // See sql_connection.h.
-#include "server/api/sql/sql_connection.h"
+#include "server/sql/sql_connection.h"
 
 #include <algorithm>
 #include <utility>
 
 #include "base/sqlite_handle.h"
 #include "exec/connection.h"
+#include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/sandbox/interrupter.h"
 #include "exec/sandbox/sql_outline.h"
 #include "pages/tx.h"
 #include "vfs/shim.h"
 
-namespace http {
+namespace sql {
 namespace {
 
-constexpr std::size_t kOpenMax = 8;  // databases of one thread
+constexpr std::size_t kOpenMax = 8;                          // databases of one thread
+constexpr std::size_t kRowsSizeMax = std::size_t{32} << 20;  // of one hql_query(), as JSON
+constexpr int kToRead = SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX;
 
 // These change no result, and an idle stream could keep any amount of memory by them.
 bool asks_for_memory(const char* pragma) {
@@ -24,17 +27,19 @@ bool asks_for_memory(const char* pragma) {
   return false;
 }
 
-class NoResults final : public exec::ResultSink {
- public:
-  void columns(const std::vector<exec::Column>&) override {}
-  bool row(const std::vector<exec::Cell>&) override { return true; }
-  void done(const exec::Done&) override {}
-  void failed(const std::string&) override {}
+struct JsonRows final : exec::ResultSink {
+  bool row(const std::vector<exec::Cell>& cells) override {
+    too_large = exec::json_size_of(cells) > kRowsSizeMax;
+    if (too_large) return false;
+    exec::write_row(text, statement);
+    text.end_line();
+    too_large = text.size() > kRowsSizeMax;
+    return !too_large;
+  }
+  sqlite3_stmt* statement = nullptr;
+  base::JsonText text;
+  bool too_large = false;
 };
-
-exec::Sees sees_of(const SqlOptions& options) {
-  return options.own_database ? exec::Sees::kDatabase : exec::Sees::kNode;
-}
 
 base::Result<base::Compiled> with_short_names(base::Result<base::Compiled> statement) {
   if (statement) HQL_TRY(exec::check_columns(statement->get()));
@@ -96,12 +101,9 @@ auto SqlConnection::watched(const char* sql, const Work& work) -> decltype(work(
   return result;
 }
 
-void SqlConnection::serve(const std::string& user, exec::Sees sees) {
-  user_ = user;
-  sandbox_.set_sees(sees);
-}
-
-void SqlConnection::begin_turn(const Answer& client, base::Micros limit) {
+void SqlConnection::begin_turn(const Context& context, const base::Waiter& client, base::Micros limit) {
+  user_ = context.user;
+  sandbox_.set_sees(context.sees);
   has_written_ = has_written_ && sqlite3_get_autocommit(db()) == 0;
   client_ = &client;
   sandbox_.set_deadline(site_.node.now() +
@@ -136,31 +138,20 @@ base::Status SqlConnection::step(sqlite3_stmt* statement, exec::ResultSink& sink
   const bool writes = sqlite3_stmt_readonly(statement) == 0;
   has_written_ = has_written_ || writes;
   ends_with_commit_ = writes || sqlite3_column_count(statement) == 0;
-  return watched(sqlite3_sql(statement), [&] { return step_rows(statement, sink, names); });
-}
-
-base::Status SqlConnection::step_rows(sqlite3_stmt* statement, exec::ResultSink& sink, exec::ColumnNames names) {
-  const base::Micros began = site_.node.now();
-  const bool reads = sqlite3_stmt_readonly(statement) != 0;
-  // Not before the first step: SQLite compiles the statement again when the schema has changed, and `*` may mean more columns then.
-  bool described = false;
-  const auto describe = [&] {
-    if (!std::exchange(described, true) && sqlite3_column_count(statement) > 0)
-      sink.columns(exec::columns_of(statement, names));
+  const auto step_all = [&](const auto& on_row) {
+    bool wanted = true;
+    return sandbox_.run(statement, [&]() -> base::Status {
+      wanted = wanted && on_row();
+      return wanted || writes ? base::ok()
+                              : base::make_error(base::Code::kInterrupted, "the client wants no more rows");
+    });
   };
-  std::vector<exec::Cell> cells;
-  bool wanted = true;
-  const auto add = [&]() -> base::Status {
-    if (!wanted) return {};
-    describe();
-    exec::read_row(statement, cells);
-    wanted = sink.row(cells);
-    return wanted || !reads ? base::ok() : base::make_error(base::Code::kInterrupted, "the client wants no more rows");
-  };
-  HQL_ASSIGN(changed, sandbox_.run(statement, add));
-  describe();
-  sink.done({reads ? 0 : changed, reads ? 0 : sqlite3_last_insert_rowid(db()), site_.node.now() - began});
-  return {};
+  return watched(sqlite3_sql(statement), [&]() -> base::Status {
+    const base::Micros began = site_.node.now();
+    HQL_ASSIGN(changed, exec::feed_rows(statement, names, sink, step_all));
+    sink.done({writes ? changed : 0, writes ? sqlite3_last_insert_rowid(db()) : 0, site_.node.now() - began});
+    return {};
+  });
 }
 
 base::Status SqlConnection::for_each_read(const std::string& sql,
@@ -183,7 +174,7 @@ base::Status SqlConnection::for_each_read(const std::string& sql,
 // A text of several statements has the result of the last one.
 base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink& sink, exec::ColumnNames names) {
   exec::TextValues values(source);
-  NoResults ignored;
+  exec::ResultSink ignored;
   bool told = false;
   HQL_TRY(for_each_read(source.sql, [&](sqlite3_stmt* statement, std::string_view rest) -> base::Status {
     HQL_TRY(values.bind(statement, rest));
@@ -194,28 +185,26 @@ base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink&
   return {};
 }
 
-void SqlConnection::read(const std::vector<exec::Statement>& statements, const SqlOptions& options,
-                         const SqlOutput& client, exec::ResultSink& sink) {
+void SqlConnection::read(const std::vector<exec::Statement>& statements, const Context& context,
+                         const base::Waiter& client, exec::ResultSink& sink) {
   // For PRAGMA foreign_keys, which tells what a write with the same parameters gets.
-  sqlite3_db_config(db(), SQLITE_DBCONFIG_ENABLE_FKEY, options.foreign_keys ? 1 : 0, nullptr);
+  sqlite3_db_config(db(), SQLITE_DBCONFIG_ENABLE_FKEY, context.foreign_keys ? 1 : 0, nullptr);
   // One transaction sees one state of the database.
-  if (options.transaction) sqlite3_exec(db(), "BEGIN", nullptr, nullptr, nullptr);
-  const base::Micros end = options.time_max > 0 ? site_.node.now() + options.time_max : INT64_MAX;
-  serve(options.user, sees_of(options));
+  if (context.transaction) sqlite3_exec(db(), "BEGIN", nullptr, nullptr, nullptr);
+  const base::Micros end = context.time_max > 0 ? site_.node.now() + context.time_max : INT64_MAX;
   for (const exec::Statement& source : statements) {
-    begin_turn(client.answer(), options.db_timeout);
+    begin_turn(context, client, context.db_timeout);
     sandbox_.set_deadline(std::min(sandbox_.deadline(), end));
-    if (const auto ran = run(source, sink, options.column_names); !ran) sink.failed(base::to_string(ran.error()));
+    if (const auto ran = run(source, sink, context.column_names); !ran) sink.failed(base::to_string(ran.error()));
     if (client.gone()) break;
   }
   end_turn();
   if (sqlite3_get_autocommit(db()) == 0) sqlite3_exec(db(), "ROLLBACK", nullptr, nullptr, nullptr);
 }
 
-bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, const SqlOptions& options,
-                               const Answer& client) {
-  serve(options.user, sees_of(options));
-  begin_turn(client, options.time_max);
+bool SqlConnection::compiles_as_read(const std::vector<exec::Statement>& statements, const Context& context,
+                                     const base::Waiter& client) {
+  begin_turn(context, client, context.time_max);
   const bool reads = std::all_of(statements.begin(), statements.end(), [this](const exec::Statement& source) {
     bool optimizes = false;
     const auto look = [&optimizes](sqlite3_stmt* statement, std::string_view) {
@@ -228,20 +217,38 @@ bool SqlConnection::only_reads(const std::vector<exec::Statement>& statements, c
   return reads;
 }
 
-base::Status SqlConnection::vacuum(const SqlOptions& options, const Answer& client, exec::ResultSink& sink) {
-  serve(options.user, sees_of(options));
-  begin_turn(client, options.db_timeout > 0 ? options.db_timeout : options.timeout);
-  if (options.time_max > 0) sandbox_.set_deadline(std::min(sandbox_.deadline(), site_.node.now() + options.time_max));
+base::Result<base::Bytes> SqlConnection::json_rows(const exec::Statement& source, const Context& context,
+                                                   const base::Waiter& client) {
+  JsonRows rows;
+  begin_turn(context, client, context.db_timeout);
+  const base::Status ran = [&]() -> base::Status {
+    HQL_ASSIGN(statement, prepare(source.sql));
+    if (!statement || sqlite3_stmt_readonly(statement.get()) == 0)
+      return base::make_error(base::Code::kArgument, "hql_query() only reads; write with hql_execute()");
+    HQL_TRY(exec::bind_all(statement.get(), source));
+    rows.statement = statement.get();
+    return step(statement.get(), rows);
+  }();
+  end_turn();
+  if (rows.too_large)
+    return base::make_error(base::Code::kTooLarge,
+                            "the rows have more than 32 MiB as JSON; read them in parts, with LIMIT and a condition");
+  if (!ran) return ran.error();
+  return base::copy_of(base::view_of(rows.text.take()));
+}
+
+base::Status SqlConnection::vacuum(const Context& context, const base::Waiter& client, exec::ResultSink& sink) {
+  begin_turn(context, client, context.db_timeout > 0 ? context.db_timeout : context.timeout);
+  if (context.time_max > 0) sandbox_.set_deadline(std::min(sandbox_.deadline(), site_.node.now() + context.time_max));
   const auto statement = prepare("VACUUM");
   base::Status ran = statement ? step(statement->get(), sink) : statement.error();
   end_turn();
   return ran;
 }
 
-base::Result<SqlConnection*> SqlConnections::open(std::string database) {
+base::Result<SqlConnection*> SqlConnections::open(const std::string& database) {
   if (base::sqlite_is_gone())
     return base::make_error(base::Code::kStopped, "the process of this node has shut SQLite down; restart it");
-  if (database.empty()) database = site_.node.config().filename_db;
   HQL_TRY(pages::valid_database_name(database));
   const auto id = site_.node.database_id(database);
   if (!id && database != site_.node.config().filename_db)
@@ -254,21 +261,36 @@ base::Result<SqlConnection*> SqlConnections::open(std::string database) {
   open_.erase(database);
   const std::string uri =
       id ? exec::uri_of(database, site_.node.config().node_id) + "&mode=ro" : "file::memory:?vfs=unix";
-  HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READONLY | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
+  HQL_ASSIGN(db, exec::open_connection(uri, kToRead));
   open_[database] = {id, std::make_unique<SqlConnection>(std::move(db), database, site_)};
   return open_[database].connection.get();
 }
 
-base::Status SqlConnections::vacuum(const std::string& database, const SqlOptions& options, const Answer& client,
-                                    exec::ResultSink& sink) {
-  std::string uri = exec::uri_of(database, site_.node.config().node_id);
-  if (options.timeout >= base::kMillisecond)
-    uri += "&timeout_ms=" + std::to_string(options.timeout / base::kMillisecond);
+exec::Statements* SqlConnections::open_for_request(const std::string& database, const base::Waiter& client) {
+  client_ = &client;
+  const auto id = site_.node.database_id(database);
+  if (std::exchange(statements_id_, id) != id || !id || base::sqlite_is_gone()) statements_.reset();
+  if (statements_) return statements_.get();
+  auto db = exec::open_connection(exec::uri_of(database, site_.node.config().node_id) + "&mode=ro", kToRead);
+  if (!db) return nullptr;
+  statements_ = std::make_unique<exec::Statements>(std::move(*db), [this]() -> base::Status {
+    if (site_.stopping) return node_is_stopping();
+    return client_->gone() ? base::make_error(base::Code::kInterrupted, "the client has gone") : base::ok();
+  });
+  if (statements_->broken()) statements_.reset();
+  return statements_.get();
+}
+
+base::Status SqlConnections::vacuum(const Context& context, const base::Waiter& client, exec::ResultSink& sink) {
+  std::string uri = exec::uri_of(context.database, site_.node.config().node_id);
+  if (context.timeout >= base::kMillisecond)
+    uri += "&timeout_ms=" + std::to_string(context.timeout / base::kMillisecond);
   HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
-  return SqlConnection(std::move(db), database, site_, exec::Confined::kStream).vacuum(options, client, sink);
+  return SqlConnection(std::move(db), context.database, site_, exec::Confined::kStream).vacuum(context, client, sink);
 }
 
 void SqlConnections::close_dropped() {
+  statements_.reset();  // whatever its database is: this is called only every kIdleMax
   std::erase_if(open_, [this](const auto& each) { return each.second.id != site_.node.database_id(each.first); });
 }
 
@@ -278,4 +300,4 @@ void SqlConnections::tidy() {
                                                                                                     : std::next(each);
 }
 
-}  // namespace http
+}  // namespace sql
