@@ -1,6 +1,10 @@
 // See base/error_bytes.h. On the wire a code is its number, which never changes. Its place in the table may change.
 #include "base/error_bytes.h"
 
+#include <utility>
+
+#include "base/text/error_text.h"
+
 namespace base {
 
 void write_error(Writer& out, const Error& error) {
@@ -16,7 +20,7 @@ Error read_error(Reader& in) {
     if (code_info(code_at(i)).number == number) error.code = code_at(i);
   error.sqlite_code = static_cast<int>(in.u32());
   error.message = in.text();
-  return error;
+  return restore_facts(std::move(error));
 }
 
 }  // namespace base

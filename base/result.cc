@@ -29,6 +29,14 @@ Error with_facts(Error error, ErrorFacts facts) {
   return error;
 }
 
+Error key_error(Code code, const std::string& key, const std::string& rest) {
+  return with_facts(make_error(code, key + rest), {.key = key});
+}
+
+Error advised_error(Code code, const std::string& cause, const std::string& advice) {
+  return with_facts(make_error(code, cause + "; " + advice), {.cause = cause});
+}
+
 void detail::construct_error(Error* place, const Error& error) { ::new (place) Error(error); }
 void detail::construct_error(Error* place, Error&& error) noexcept { ::new (place) Error(std::move(error)); }
 void detail::destroy_error(Error* error) noexcept { error->~Error(); }

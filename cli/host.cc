@@ -59,15 +59,6 @@ base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::strin
   return base::column_text(statement.get(), 0);
 }
 
-base::Error restore_code(const base::Error& error) {
-  for (int i = 0; error.code == base::Code::kSql && i < base::code_count(); ++i) {
-    const std::string start = base::to_string(base::make_error(base::code_at(i), ""));
-    if (base::extended_code(base::code_at(i)) == error.sqlite_code && error.message.starts_with(start))
-      return base::make_error(base::code_at(i), error.message.substr(start.size()));
-  }
-  return error;
-}
-
 vfs::Presence find_database(const node::Config& config, const std::string& name, vfs::Purpose purpose,
                             long timeout_ms) {
   return rpc::find_database(asker(config, timeout_ms), name, purpose, static_cast<std::uint32_t>(timeout_ms));

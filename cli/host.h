@@ -5,6 +5,7 @@
 
 #include "base/result.h"
 #include "base/sqlite_handle.h"
+#include "base/text/error_text.h"
 #include "node/config/config.h"
 #include "vfs/presence.h"
 
@@ -18,8 +19,7 @@ std::string extension_path();
 base::Result<base::Connection> open_host(const std::string& uri = ":memory:");
 // The first value of the statement's first row, as text. `parameter` is bound to ?1 if there is that. Errors: as restore_code().
 base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter = "");
-// An error of the extension comes through SQLite as kSql. Gives it back its own code.
-base::Error restore_code(const base::Error& error);
+using base::restore_code;
 
 // Asks the node of `config` whether the database exists.
 vfs::Presence find_database(const node::Config& config, const std::string& name, vfs::Purpose purpose, long timeout_ms);

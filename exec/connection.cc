@@ -1,6 +1,9 @@
 // See connection.h.
 #include "exec/connection.h"
 
+#include <utility>
+
+#include "base/text/error_text.h"
 #include "exec/extensions.h"
 #include "vfs/shim.h"
 
@@ -25,7 +28,7 @@ base::Result<base::Connection> open_connection(const std::string& name, int flag
 
 base::Error last_error(sqlite3* db, const std::string& what) {
   base::Error ours = vfs::last_error();
-  if (!ours.message.empty()) return ours;
+  if (!ours.message.empty()) return base::restore_facts(std::move(ours));
   base::Error error = base::sqlite_error(db, what);
   if (error.sqlite_code == SQLITE_BUSY) error.message += vfs::last_lock_holder();
   return error;

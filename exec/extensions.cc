@@ -8,6 +8,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
 #include "base/text/c_locale.h"
@@ -34,8 +35,9 @@ std::vector<std::string> all_paths() {
 }
 
 base::Error not_loaded(const std::string& path, const std::string& why) {
-  return base::make_error(base::Code::kConfig, "extensions: cannot load \"" + path + "\": " + why +
-                                                   "; give the path of a SQLite extension for this machine");
+  return base::key_error(
+      base::Code::kConfig, "extensions",
+      ": cannot load \"" + path + "\": " + why + "; give the path of a SQLite extension for this machine");
 }
 
 // Keeps the library in the process, so that a node survives the removal of the file. Returns the name that was found.

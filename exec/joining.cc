@@ -14,6 +14,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/text/error_text.h"
 #include "exec/joined_list.h"
 #include "pages/tx.h"
 #include "vfs/boundary.h"
@@ -206,7 +207,7 @@ base::Status add(sqlite3* db, Addition addition) {
   base::Error error = base::make_error(base::Code::kSql, sqlite3_errmsg(db));
   error.sqlite_code = sqlite3_extended_errcode(db);
   if (error.sqlite_code >> 8 >= kFirstOfOurs) error.message = base::to_string(vfs::last_error());
-  return error;
+  return base::restore_facts(std::move(error));
 }
 
 }  // namespace

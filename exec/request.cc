@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/checksum.h"
+#include "base/error_facts.h"
 #include "base/text/json.h"
 #include "node/forward/executor.h"
 
@@ -21,6 +22,7 @@ constexpr std::uint8_t kWithTables = 32;
 constexpr std::uint8_t kMoreFences = 64;   // their number comes before the first
 constexpr std::uint8_t kReferences = 128;  // the last free bit
 
+// base::restore_facts() knows these words.
 base::Error malformed(const char* what) {
   return base::make_error(base::Code::kCorrupt,
                           std::string("a forwarded ") + what + " is malformed; do all nodes run the same version?");
@@ -92,7 +94,7 @@ bool has_references(const std::vector<Statement>& statements) {
 }
 
 base::Error explain_refused_references(base::Error error) {
-  if (error.code != base::Code::kCorrupt || error.message != malformed("request").message) return error;
+  if (!base::facts_of(error).malformed_request) return error;
   return base::make_error(base::Code::kRefused,
                           "the leader or the asked node runs a release that knows no references to earlier statements; "
                           "upgrade it; nothing was changed");

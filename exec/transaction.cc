@@ -4,6 +4,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/text/json_writer.h"
 #include "exec/rows.h"
 
@@ -65,9 +66,10 @@ base::Status Transaction::apply(const Control& control) {
 
 base::Status Transaction::open(std::optional<std::string> name) {
   if (levels_.size() >= kOpenSavepointsMax)
-    return base::make_error(base::Code::kTooLarge,
-                            "a request may have " + std::to_string(kOpenSavepointsMax) +
-                                " open savepoints; RELEASE those that are done; nothing was changed");
+    return base::with_facts(
+        {base::Code::kTooLarge, "a request may have " + std::to_string(kOpenSavepointsMax) +
+                                    " open savepoints; RELEASE those that are done; nothing was changed"},
+        {.states_outcome = true});
   // In SQLite, the earlier statements of the script would have committed by now, and failed.
   if (!is_open() && has_deferred_violations(db_)) return violated_foreign_key();
   HQL_TRY(run("SAVEPOINT", levels_.size()));

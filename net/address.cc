@@ -8,12 +8,13 @@
 #include <charconv>
 
 #include "base/bytes.h"
+#include "base/error_facts.h"
 
 namespace net {
 
 base::Result<Address> parse_address(const std::string& text, const std::string& what) {
   const auto bad = [&](const char* why) {
-    return base::make_error(base::Code::kConfig, what + " \"" + text + "\": " + why + "; expected \"host:port\"");
+    return base::key_error(base::Code::kConfig, what, " \"" + text + "\": " + why + "; expected \"host:port\"");
   };
   const std::size_t colon = text.rfind(':');
   if (colon == std::string::npos) return bad("no port");

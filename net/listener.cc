@@ -10,6 +10,7 @@
 
 #include <memory>
 
+#include "base/error_facts.h"
 #include "base/os/descriptors.h"
 #include "base/text/c_locale.h"
 #include "net/address.h"
@@ -32,8 +33,8 @@ base::Result<sockaddr_storage> look_up(const Address& address, const std::string
   const int rc = ::getaddrinfo(address.host.c_str(), std::to_string(address.port).c_str(), &hints, &found);
   const std::unique_ptr<addrinfo, FreeAddresses> list(found);
   if (rc != 0 || !list) {
-    return base::make_error(base::Code::kConfig, key + " \"" + to_string(address) + "\": unknown host (" +
-                                                     base::lookup_error_text(rc) + ")");
+    return base::key_error(base::Code::kConfig, key,
+                           " \"" + to_string(address) + "\": unknown host (" + base::lookup_error_text(rc) + ")");
   }
   sockaddr_storage out{};
   ::memcpy(&out, list->ai_addr, list->ai_addrlen);
@@ -45,8 +46,8 @@ base::Error address_error(const Address& address, const std::string& key, int er
   if (error == EADDRINUSE) why = "the port is in use by another process";
   if (error == EADDRNOTAVAIL) why = "not an address of this machine";
   if (error == EACCES) why = "the operating system does not permit this port";
-  return base::make_error(base::Code::kAddress,
-                          key + " \"" + to_string(address) + "\": " + why + "; choose another address or port");
+  return base::key_error(base::Code::kAddress, key,
+                         " \"" + to_string(address) + "\": " + why + "; choose another address or port");
 }
 
 struct Bound {
@@ -54,19 +55,19 @@ struct Bound {
   Address address;
 };
 
-base::Result<Bound> bind_socket(Address address, const std::string& key, Reach reach) {
-  HQL_ASSIGN(socket_address, look_up(address, key));
+base::Result<Bound> bind_socket(Address address, const std::string& key, Reach reach, Port port) {
+  HQL_ASSIGN(socket_address, look_up(port == Port::kAny ? Address{address.host, 0} : address, key));
   const auto* const raw = reinterpret_cast<const sockaddr*>(&socket_address);
   if (reach == Reach::kLoopbackOnly && !is_loopback(raw)) {
-    return base::make_error(base::Code::kConfig,
-                            key + " \"" + to_string(address) +
-                                "\": without `secret_raft` a node listens on loopback addresses only; set "
-                                "`secret_raft` to the same 16 or more random characters on all nodes");
+    return base::key_error(base::Code::kConfig, key,
+                           " \"" + to_string(address) +
+                               "\": without `secret_raft` a node listens on loopback addresses only; set "
+                               "`secret_raft` to the same 16 or more random characters on all nodes");
   }
   const bool v6 = raw->sa_family == AF_INET6;
   const bool any = v6 && IN6_IS_ADDR_UNSPECIFIED(&reinterpret_cast<const sockaddr_in6*>(raw)->sin6_addr);
   const int fd = base::socket_tracked(raw->sa_family, SOCK_STREAM | SOCK_NONBLOCK);
-  if (fd < 0 && any && errno == EAFNOSUPPORT) return bind_socket({"0.0.0.0", address.port}, key, reach);
+  if (fd < 0 && any && errno == EAFNOSUPPORT) return bind_socket({"0.0.0.0", address.port}, key, reach, port);
   if (fd < 0) return address_error(address, key, errno);
   const int on = 1;
   const int off = 0;
@@ -88,7 +89,7 @@ base::Result<Bound> bind_socket(Address address, const std::string& key, Reach r
 
 base::Result<Listener> open_listener(const std::string& listen, const std::string& key, Reach reach) {
   HQL_ASSIGN(address, parse_address(listen, key));
-  HQL_ASSIGN(bound, bind_socket(address, key, reach));
+  HQL_ASSIGN(bound, bind_socket(address, key, reach, Port::kGiven));
   if (::listen(bound.fd, kBacklog) == 0) return Listener{bound.fd, to_string(bound.address)};
   const int error = errno;
   base::close_tracked(bound.fd);
@@ -98,18 +99,10 @@ base::Result<Listener> open_listener(const std::string& listen, const std::strin
 base::Status check_listener(const std::string& listen, const std::string& key, Reach reach, Port port) {
   HQL_ASSIGN(address, parse_address(listen, key));
   if (const auto found = look_up(address, key); !found)
-    return base::make_error(base::Code::kAddress, found.error().message);
-  if (port == Port::kAny) address.port = 0;
-  const auto bound = bind_socket(address, key, reach);
-  if (bound) {
-    base::close_tracked(bound->fd);
-    return {};
-  }
-  base::Error error = bound.error();
-  const std::string tried = to_string(address);
-  if (const auto at = error.message.find(tried); at != std::string::npos)
-    error.message.replace(at, tried.size(), listen);
-  return error;
+    return base::with_facts({base::Code::kAddress, found.error().message}, {.key = key});
+  HQL_ASSIGN(bound, bind_socket(address, key, reach, port));
+  base::close_tracked(bound.fd);
+  return {};
 }
 
 std::string loopback_address_of(const Address& address) {

@@ -335,7 +335,7 @@ Status RealNode::run(node::Config config) {
   base::warn_of_faults();
   id_ = config.node_id;
   HQL_ASSIGN(inputs, read_inputs(config));
-  for (const std::string& fault : inputs.faults) base::log_warn(fault);
+  for (const base::Error& fault : inputs.faults) base::log_warn(fault.message);
   certificates_ = std::move(inputs.certificates);
   config.data_dir = data_dir();
   HQL_ASSIGN(loop, net::LoopLane::start("hql-loop", failure_of("hql-loop")));

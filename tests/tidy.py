@@ -91,9 +91,13 @@ BANNED = [
     ("atfork", r"\bpthread_atfork\s*\(", outside("base/os/descriptors.cc", "ext/lifecycle.cc", "vfs", "tests"),
      "ext/lifecycle.h, or base/os/descriptors.h for descriptors"),
     ("json", r"\b\w*[jJ]son(?:<[^;()]*>)?::(?:parse|accept|from_(?:cbor|msgpack|ubjson|bjdata|bson))\b|\b(?:sax_parse|json_sax|json_literals)\b"
-             r"|(?<![\w.])_json\b|\bnlohmann::(?:json|ordered_json|basic_json|detail)\b|(?:\.|->)dump\s*\(",
+             r"|(?<![\w.])_json\b|\bnlohmann::(?:json|ordered_json|basic_json)\b|(?:\.|->)dump\s*\(",
      outside("base/text/json.h", "base/text/json.cc", "tests"),
      "base::Json, read_json() and dump_json() (base/text/json.h), or scan_json(): they have limits, and are compiled once"),
+    ("private", r"\bnlohmann::detail\b|\btoml::(?:v\d+::)?impl\b|\buv__\w+", everywhere, "use the library's public interface"),
+    ("message", r"(?:\.|->)message\)?\s*(?:\.\s*(?:r?find\w*|starts_with|ends_with|contains|compare|substr)\b|[!=]= {3})"  # a literal is blank here
+                r"|\b(?:strstr|strn?cmp|sscanf|regex_\w+|contains_ignoring_case)\s*\([^;,]*(?:\.|->)message\b",
+     outside("base/text/error_text.cc", "tests", "bench"), "the words of an error are for people: give it a fact (base/error_facts.h)"),
     ("locale", rf"(?<![\w.>:])(?:std::|::)?(?:{'|'.join(LOCALE_CALLS.split())})\b", IN_HOST_LOCALE, LOCALE_FIX),
     ("cxx20", r"\bstd::(?:format|expected|ranges|views|source_location)\b", everywhere, "not in both g++ 12 and clang 14 with libstdc++ 12"),
 ]
@@ -104,6 +108,7 @@ HINTS = {rule: texts.split() for rule, texts in {
     "thread": "::thread ::jthread ::async pthread_create", "mutex": "::mutex _mutex ::lock_guard _lock ::condition_variable",
     "print": "printf puts putchar ::cout ::cerr ::clog", "exit": "exit Exit", "signal": "signal sigaction", "atexit": "exit", "atfork": "atfork",
     "json": "::parse ::accept ::from_ sax json_literals _json nlohmann dump", "cxx20": "::format ::expected ::ranges ::views ::source_location",
+    "private": "::detail ::impl uv__", "message": ".message >message",
 }.items()}
 
 # (rule, pattern of the included name, where it is banned, the fix)

@@ -1,9 +1,10 @@
-// Implements base/text/json.h and base/text/json_scan.h. The only file that instantiates the lexer and the serializer of nlohmann/json.
-// The library reads and escapes the tokens. The brackets and commas between them are handled here, because the library's parser refuses
-// 1e999 and its serializer writes infinity as null. tests/fuzz/base_json.cc compares both with the library.
+// Implements base/text/json.h and base/text/json_scan.h. The only file that instantiates the serializer of nlohmann/json.
+// The library's parser refuses 1e999 and reads numbers in the host's locale, so the parser is here. Its serializer writes infinity as null,
+// so such a tree is written here. tests/fuzz/base_json.cc compares both with the library.
 #include "base/text/json.h"
 
 #include <algorithm>
+#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -12,32 +13,11 @@
 #include <utility>
 #include <vector>
 
+#include "base/error_facts.h"
 #include "base/text/c_locale.h"
-#include "base/text/json_place.h"
+#include "base/text/json_lexer.h"
 #include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
-
-namespace base {
-namespace {
-
-// A type of our own, so that the two specializations below change no other lexer.
-struct JsonInput : nlohmann::detail::iterator_input_adapter<const char*> {
-  explicit JsonInput(std::string_view text) : iterator_input_adapter(text.data(), text.data() + text.size()) {}
-};
-
-}  // namespace
-}  // namespace base
-
-// The library reads numbers in the host's locale. That loses the fraction if the decimal point has several bytes, or if the locale changes meanwhile.
-template <>
-char nlohmann::detail::lexer<base::Json, base::JsonInput>::get_decimal_point() noexcept {
-  return '.';
-}
-template <>
-[[gnu::nonnull]] void nlohmann::detail::lexer<base::Json, base::JsonInput>::strtof(double& f, const char* str,
-                                                                                   char** endptr) noexcept {
-  f = base::parse_double(str, endptr);
-}
 
 namespace base {
 namespace {
@@ -52,7 +32,7 @@ struct JsonLimits {
 class BoundedParser {
  public:
   BoundedParser(std::string_view text, const JsonLimits& limits, JsonHandler& handler)
-      : size_(text.size()), limits_(limits), handler_(handler), lexer_(JsonInput(text)) {}
+      : size_(text.size()), limits_(limits), handler_(handler), lexer_(text) {}
 
   bool parse() {
     if (size_ > limits_.size)
@@ -64,75 +44,68 @@ class BoundedParser {
       next();
       if (!has_opened || token_ == closers_.back()) {
         if (!close_all()) return false;
-        if (closers_.empty()) return expect(Token::end_of_input);
-        if (!expect(Token::value_separator)) return false;
+        if (closers_.empty()) return expect(JsonLexer::kEnd);
+        if (!expect(',')) return false;
         next();
       }
-      if (closers_.back() == Token::end_object && !key()) return false;
+      if (closers_.back() == '}' && !key()) return false;
     }
   }
-  [[nodiscard]] std::size_t bytes_read() const { return lexer_.get_position().chars_read_total; }
   [[nodiscard]] bool over_limit() const { return !refusal_.empty(); }
   [[nodiscard]] Error error(std::string_view what) const {
     if (over_limit()) return make_error(Code::kArgument, std::string(what) + ": the JSON " + refusal_);
     const std::string place = position_ > 0 ? ", at byte " + std::to_string(position_) : "";
-    return make_error(Code::kArgument, "invalid JSON " + std::string(what) + place);
+    return with_facts(make_error(Code::kArgument, "invalid JSON " + std::string(what) + place), {.byte = position_});
   }
 
  private:
-  using Lexer = nlohmann::detail::lexer<Json, JsonInput>;
-  using Token = Lexer::token_type;
-
-  void next() { token_ = lexer_.scan(); }
+  void next() {
+    token_ = lexer_.next();
+    handler_.written = lexer_.written();
+  }
   // A scalar, or the opening bracket of an array or object.
   bool begin_value() {
-    switch (token_) {
-      case Token::literal_null:
-        return count() && handler_.null();
-      case Token::literal_true:
-      case Token::literal_false:
-        return count() && handler_.boolean(token_ == Token::literal_true);
-      case Token::value_integer:
-        return count() && handler_.number_integer(lexer_.get_number_integer());
-      case Token::value_unsigned:
-        return count() && handler_.number_unsigned(lexer_.get_number_unsigned());
-      case Token::value_float:
-        return count() && handler_.number_float(lexer_.get_number_float());
-      case Token::value_string:
-        return count() && handler_.string(lexer_.get_string());
-      case Token::begin_array:
-        return enter(Token::end_array) && handler_.start_array();
-      case Token::begin_object:
-        return enter(Token::end_object) && handler_.start_object();
-      default:
-        return syntax_error();
-    }
+    if (token_ == '"') return count() && handler_.string(lexer_.string());
+    if (token_ == JsonLexer::kNumber) return count() && number(lexer_.written());
+    if (token_ == 'n') return count() && handler_.null();
+    if (token_ == 't' || token_ == 'f') return count() && handler_.boolean(token_ == 't');
+    if (token_ == '[') return enter(']') && handler_.start_array();
+    return expect('{') && enter('}') && handler_.start_object();
+  }
+  // An integer beyond 64 bits becomes a double.
+  bool number(std::string_view text) {
+    const auto fits = [text](auto& value) {
+      const auto read = std::from_chars(text.data(), text.data() + text.size(), value);
+      return read.ec == std::errc() && read.ptr == text.data() + text.size();
+    };
+    if (std::uint64_t value = 0; fits(value)) return handler_.number_unsigned(value);
+    if (std::int64_t value = 0; fits(value)) return handler_.number_integer(value);
+    return handler_.number_float(parse_double(lexer_.string().assign(text).c_str(), nullptr));
   }
   bool close_all() {
     for (; !closers_.empty() && token_ == closers_.back(); next()) {
       closers_.pop_back();
-      if (!(token_ == Token::end_object ? handler_.end_object() : handler_.end_array())) return false;
+      if (!(token_ == '}' ? handler_.end_object() : handler_.end_array())) return false;
     }
     return true;
   }
   // The name of a member, and its colon.
   bool key() {
-    if (!expect(Token::value_string) || !handler_.key(lexer_.get_string())) return false;
+    if (!expect('"') || !handler_.key(lexer_.string())) return false;
     next();
-    if (!expect(Token::name_separator)) return false;
+    if (!expect(':')) return false;
     next();
     return true;
   }
-  bool expect(Token wanted) { return token_ == wanted || syntax_error(); }
-  bool syntax_error() {
-    position_ = bytes_read();
-    return false;
+  bool expect(char wanted) {
+    if (token_ != wanted) position_ = lexer_.bytes_read();
+    return token_ == wanted;
   }
   bool count() {
     return ++value_count_ <= limits_.value_count ||
            refuse("has more values than the limit of " + std::to_string(limits_.value_count));
   }
-  bool enter(Token closer) {
+  bool enter(char closer) {
     closers_.push_back(closer);
     if (closers_.size() <= limits_.depth) return count();
     return refuse("is nested deeper than the limit of " + std::to_string(limits_.depth) + " levels");
@@ -145,9 +118,9 @@ class BoundedParser {
   const std::size_t size_;
   const JsonLimits limits_;
   JsonHandler& handler_;
-  Lexer lexer_;
-  Token token_ = Token::uninitialized;
-  std::vector<Token> closers_;  // of the arrays and objects that are open
+  JsonLexer lexer_;
+  char token_ = JsonLexer::kEnd;
+  std::string closers_;  // of the arrays and objects that are open
   std::size_t value_count_ = 0;
   std::size_t position_ = 0;  // of a syntax error, from 1
   std::string refusal_;
@@ -253,12 +226,6 @@ Status scan_json(std::string_view text, std::string_view what, JsonHandler& hand
   BoundedParser parser(text, {kJsonScanSizeMax, kJsonScanDepthMax, std::numeric_limits<std::size_t>::max()}, handler);
   if (!parser.parse()) return parser.error(what);
   return {};
-}
-
-std::size_t json_bytes_scanned(std::string_view text, JsonHandler& handler) {
-  BoundedParser parser(text, {kJsonScanSizeMax, kJsonScanDepthMax, std::numeric_limits<std::size_t>::max()}, handler);
-  parser.parse();
-  return parser.bytes_read();
 }
 
 Result<Json> read_json(std::string_view text, std::string_view what) {

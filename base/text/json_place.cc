@@ -5,17 +5,18 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/text/json_scan.h"
 #include "base/text/line_counter.h"
 
 namespace base {
 namespace {
 
-// Counts the values at a path, and stops the parser at number `stop_at`. 0: at none.
+// Finds the value at a path. Of a name that is there twice, the last value counts.
 class PathFinder final : public JsonHandler {
  public:
-  PathFinder(std::vector<std::string> wanted, std::size_t stop_at) : wanted_(std::move(wanted)), stop_at_(stop_at) {}
-  [[nodiscard]] std::size_t count() const { return count_; }
+  explicit PathFinder(std::vector<std::string> wanted) : wanted_(std::move(wanted)) {}
+  const char* found = nullptr;  // in the text
 
   bool null() override { return begin_value(); }
   bool boolean(bool) override { return begin_value(); }
@@ -41,7 +42,8 @@ class PathFinder final : public JsonHandler {
 
   bool begin_value() {
     if (!indexes_.empty() && indexes_.back() != kObject) path_.back() = std::to_string(indexes_.back()++);
-    return path_ != wanted_ || ++count_ != stop_at_;
+    if (path_ == wanted_) found = written.data();
+    return true;
   }
   bool enter(int index) {
     path_.emplace_back();
@@ -50,8 +52,6 @@ class PathFinder final : public JsonHandler {
   }
 
   const std::vector<std::string> wanted_;
-  const std::size_t stop_at_;
-  std::size_t count_ = 0;
   std::vector<std::string> path_;
   std::vector<int> indexes_;  // for each level of path_: the index of the next value, or kObject
 };
@@ -70,8 +70,9 @@ const char* likely_cause(std::string_view text, std::size_t at) {
 }  // namespace
 
 std::string json_syntax_error(std::string_view text) {
-  PathFinder all({}, 0);
-  const std::size_t at = json_bytes_scanned(text, all) - 1;
+  PathFinder any({});
+  const Status parsed = scan_json(text, "", any);
+  const std::size_t at = parsed ? text.size() : facts_of(parsed.error()).byte - 1;
   const std::string_view before = text.substr(0, at);
   const std::string_view line = before.substr(before.find_last_of("\r\n") + 1);
   const auto characters = std::count_if(line.begin(), line.end(), [](unsigned char byte) { return byte >> 6 != 2; });
@@ -80,11 +81,9 @@ std::string json_syntax_error(std::string_view text) {
 }
 
 std::size_t json_line_of(std::string_view text, const std::vector<std::string>& path) {
-  PathFinder all(path, 0);
-  json_bytes_scanned(text, all);
-  if (all.count() == 0) return 0;
-  PathFinder last(path, all.count());  // of a name that is there twice, the last value counts
-  return LineCounter().line_behind(text.substr(0, json_bytes_scanned(text, last)));
+  PathFinder finder(path);
+  if (!scan_json(text, "", finder) || finder.found == nullptr) return 0;
+  return LineCounter().line_behind({text.data(), finder.found});
 }
 
 }  // namespace base

@@ -8,15 +8,10 @@
 
 namespace base {
 
-class JsonHandler;
-
 // For text that is not JSON: "3:27: it is not valid JSON", with the likely cause. The numbers are line and column, from 1.
 std::string json_syntax_error(std::string_view text);
 
 // The line in which a value begins, from 1. `path` has names of members, and indexes from "0". 0: there is no such value.
 std::size_t json_line_of(std::string_view text, const std::vector<std::string>& path);
-
-// How many bytes scan_json() reads before it stops; the end of the text counts as one. base/text/json.cc implements it.
-std::size_t json_bytes_scanned(std::string_view text, JsonHandler& handler);
 
 }  // namespace base

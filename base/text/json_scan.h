@@ -30,9 +30,12 @@ class JsonHandler {
   virtual bool end_object() = 0;
   virtual bool start_array() = 0;
   virtual bool end_array() = 0;
+
+  std::string_view written;  // set by scan_json(): the token of the present call, as a view of the text
 };
 
 // kArgument: the text is not JSON ("invalid JSON <what>, at byte 7"), it is over a limit, or the handler has stopped the parser.
+// Only the first has ErrorFacts::byte.
 Status scan_json(std::string_view text, std::string_view what, JsonHandler& handler);
 
 }  // namespace base

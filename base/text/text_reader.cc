@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cerrno>
 
+#include "base/error_facts.h"
 #include "base/text/ascii.h"
 #include "base/text/utf8.h"
 
@@ -144,10 +145,11 @@ Status TextReader::survey() {
   if (invalid == 0) return {};
   const std::string where = "line " + std::to_string(foreign != 0 ? foreign : invalid);
   if (foreign != 0)
-    return make_error(Code::kArgument, where + ": the encoding is neither UTF-8 nor Windows-1252; " + options_.advice);
+    return advised_error(Code::kArgument, where + ": the encoding is neither UTF-8 nor Windows-1252", options_.advice);
   if (valid != 0)
-    return make_error(Code::kArgument, where + ": the encoding is not UTF-8, although line " + std::to_string(valid) +
-                                           " looks so; " + options_.advice);
+    return advised_error(Code::kArgument,
+                         where + ": the encoding is not UTF-8, although line " + std::to_string(valid) + " looks so",
+                         options_.advice);
   warning_ = where + " is not UTF-8, so the file was read as Windows-1252; if letters are wrong, " + options_.advice;
   return {};
 }
@@ -182,7 +184,9 @@ Result<std::size_t> TextReader::decode(std::string& bytes, bool is_last, std::st
   const bool is_cut = stopped && errno == EINVAL;
   out.resize(out.size() - room);
   if (stopped && !(is_cut && may_be_cut))
-    return error_behind(out, "these bytes are no text in the encoding " + encoding() + "; " + options_.advice);
+    return advised_error(Code::kArgument,
+                         error_behind(out, "these bytes are no text in the encoding " + encoding()).message,
+                         options_.advice);
   return bytes.size() - left;
 }
 
@@ -193,8 +197,9 @@ Result<bool> TextReader::read(std::string& out) {
   std::string text;
   HQL_ASSIGN(taken, decode(bytes, is_last, text));
   if (const std::size_t zero = text.find('\0'); zero != std::string::npos)
-    return error_behind({text.data(), zero},
-                        "there is a zero byte, which no text file has; remove it, or check the encoding");
+    return advised_error(Code::kArgument,
+                         error_behind({text.data(), zero}, "there is a zero byte, which no text file has").message,
+                         "remove it, or check the encoding");
   at_ = is_last ? source_.size : at_ + taken;
   lines_.add(text);
   if (is_last && text.ends_with("\n\x1a")) text.pop_back();  // MS-DOS marks the end so

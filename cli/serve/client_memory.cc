@@ -5,19 +5,14 @@
 #include <malloc.h>
 #include <pthread.h>
 #include <sqlite3.h>
-#include <sys/resource.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
-#include <cstdio>
-#include <fstream>
-#include <string>
 #include <string_view>
 
 #include "base/mutex.h"
-#include "cli/serve/cgroup.h"
+#include "base/os/memory_limit.h"
 #include "cli/serve/client_stack.h"
 
 namespace cli {
@@ -117,43 +112,14 @@ void* resize(void* memory, int size) {
 }
 int size_of(void* memory) { return memory != nullptr ? static_cast<int>(header_of(memory)->size) : 0; }
 
-// Of a cgroup. 0: none.
-std::int64_t limit_in(const char* path) {
-  long long limit = 0;
-  if (std::FILE* const file = std::fopen(path, "re")) {
-    if (std::fscanf(file, "%lld", &limit) != 1) limit = 0;  // "max"
-    std::fclose(file);
-  }
-  return limit;
-}
-
-// By `ulimit`. INT64_MAX: none.
-std::int64_t limit_of_addresses() {
-  rlim_t limit = INT64_MAX;
-  for (const auto kind : {RLIMIT_AS, RLIMIT_DATA})
-    if (rlimit space{}; ::getrlimit(kind, &space) == 0) limit = std::min(limit, space.rlim_cur);
-  return static_cast<std::int64_t>(limit);
-}
-
-// What this process may use at most.
-std::int64_t memory_of_process() {
-  std::int64_t memory =
-      std::min(limit_of_addresses(), std::int64_t{::sysconf(_SC_PHYS_PAGES)} * ::sysconf(_SC_PAGESIZE));
-  std::string membership;
-  std::getline(std::ifstream("/proc/self/cgroup"), membership, '\0');
-  for (const std::string& path : memory_limit_files(membership))
-    if (const std::int64_t limit = limit_in(path.c_str()); limit > 0) memory = std::min(memory, limit);
-  return memory;
-}
-
 }  // namespace
 
 void limit_client_memory() {
   if (sqlite3_config(SQLITE_CONFIG_GETMALLOC, &g_lower) != SQLITE_OK) return;
   // Memory that was given back still counts for such a limit. So all threads share one heap, and use what the others have freed.
-  if (limit_of_addresses() != INT64_MAX) ::mallopt(M_ARENA_MAX, 1);
+  if (base::limit_of_addresses() != INT64_MAX) ::mallopt(M_ARENA_MAX, 1);
   guard_client_stacks();
-  g_pool = memory_of_process() / 2;
+  g_pool = base::memory_of_process(base::Swap::kIgnored) / 2;
   sqlite3_mem_methods counting = g_lower;
   counting.xMalloc = allocate;
   counting.xFree = release;

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdint>
 #include <cstdio>
 #include <cstring>
 #include <memory>
@@ -13,6 +14,7 @@
 #include "cli/run/file_users.h"
 #include "cli/transfer/session.h"
 #include "exec/transfer/import.h"
+#include "exec/transfer/row_memory.h"
 #include "exec/transfer/text_file.h"
 #include "server/http/copy_file.h"
 #include "vfs/mapped/placeholder.h"
@@ -142,6 +144,11 @@ int run_import(const Parsed& parsed) {
     import.default_table = is_file ? table_of(without_gz(path)) : "";
     import.options.is_named_tsv = transfer::is_tsv_path(without_gz(path));
     import.replace_advice = "--replace to put the file in their place, or name another database with --db";
+    // A statement can take many times its length. Under a cgroup's limit no allocation fails: the kernel kills the process.
+    session.supervisor.hold = [](std::size_t bytes) {
+      sqlite3_hard_heap_limit64(transfer::memory_for_rows() - static_cast<std::int64_t>(bytes));
+      return base::ok();
+    };
     auto done = transfer::run_import(import, session.supervisor);
     if (!done)
       return base::Error{done.error().code, (path == "-" ? "standard input" : path) + ": " + done.error().message,

@@ -4,8 +4,8 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "base/error_text.h"
 #include "base/os/posix_env.h"
+#include "base/text/error_text.h"
 #include "cli/host.h"
 #include "cli/progress_line.h"
 #include "client/rpc/queries.h"

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <string_view>
 
+#include "base/error_facts.h"
 #include "base/text/json.h"
 #include "exec/connection.h"
 #include "exec/sandbox/interrupter.h"
@@ -129,9 +130,9 @@ class Migrating {
                                   "\"); give it back its text, and put the change into a new migration");
     // Releases that did not decode files took the bytes as they were, up to the first zero.
     if (!migration_.up) {
-      const std::string& why = migration_.up.error().message;  // its advice would change the hash
+      const std::string& cause = base::facts_of(migration_.up.error()).cause;  // its advice would change the hash
       params_.warn(title_ + " was applied earlier, " + (migration_.readable ? "as plain SQL: " : "perhaps in part: ") +
-                   why.substr(0, why.find("; ")) + "; leave the file as it is");
+                   (cause.empty() ? migration_.up.error().message : cause) + "; leave the file as it is");
     }
     return true;
   }

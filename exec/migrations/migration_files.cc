@@ -13,6 +13,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "base/error_facts.h"
 #include "base/os/named_file.h"
 #include "base/os/posix_env.h"
 #include "base/text/ascii.h"
@@ -75,8 +76,8 @@ bool is_down_file(const Migration& migration) { return base::lower_case(migratio
 Result<UpPart> part_to_run(const Migration& migration) {
   HQL_TRY(migration.readable);
   if (!is_down_file(migration)) return up_part_of(migration.sql);
-  return base::make_error(Code::kArgument,
-                          "it is a down file without an up file of its number; add that, or remove it");
+  return base::advised_error(Code::kArgument, "it is a down file without an up file of its number",
+                             "add that, or remove it");
 }
 
 // A down file that is alone keeps its number, because an earlier release may have applied it.

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/text/ascii.h"
 #include "base/text/sql_token.h"
 
@@ -119,8 +120,8 @@ class UpPartReader {
     if (token.kind != base::Token::Kind::kSpace) {
       has_sql_ = true;
       if (wants_variables_ && has_variable(token.text, rest_))
-        return refuse("+goose ENVSUB ON",
-                      "is in effect, but variables are not substituted; write the value into the file");
+        return refuse("+goose ENVSUB ON", "is in effect, but variables are not substituted",
+                      "write the value into the file");
     }
     // The last statement of an up part may lack its semicolon, and another up part may follow.
     up_.sql += part_ == Part::kDown ? ";" : token.text;
@@ -164,7 +165,7 @@ class UpPartReader {
         wants_variables_ = marker.directive == Directive::kVariablesOn;
         break;
       case Directive::kUnknown:
-        if (part_ == Part::kUp) return refuse(comment, kUnclear);
+        if (part_ == Part::kUp) return refuse(comment, kUnclear, kCorrect);
         warn(comment, "is no known marker, and is ignored");
         break;
       case Directive::kNone:
@@ -178,14 +179,14 @@ class UpPartReader {
     const bool is_exact = marker.options.empty() || no_transaction || marker.options == "transaction:true";
     // With other words it may be a sentence about a marker. So it counts only where that marker is due.
     if (marker.directive == Directive::kDown) {
-      if (!is_exact && part_ == Part::kUnmarked) return refuse(comment, kUnclear);
+      if (!is_exact && part_ == Part::kUnmarked) return refuse(comment, kUnclear, kCorrect);
       if (part_ != Part::kDown && comment.find(kTernDown) != std::string_view::npos &&
           up_.sql.find("{{") != std::string::npos)
         warn(comment, "has \"{{\" above it, but the templates of tern are not expanded");
       part_ = Part::kDown;
       return {};
     }
-    if (!is_exact && part_ == Part::kDown) return refuse(comment, kUnclear);
+    if (!is_exact && part_ == Part::kDown) return refuse(comment, kUnclear, kCorrect);
     if (!is_exact) warn(comment, "has options that are ignored");
     if (no_transaction) warn(comment, kOneTransaction);
     if (part_ == Part::kUnmarked && has_sql_) warn(comment, "has SQL above it, which runs too");
@@ -197,12 +198,13 @@ class UpPartReader {
     return "line " + std::to_string(line_) + ": \"" + std::string(comment) + "\" " + what;
   }
   void warn(std::string_view comment, const char* what) { up_.warnings.push_back(describe(comment, what)); }
-  [[nodiscard]] base::Error refuse(std::string_view comment, const char* what) const {
-    return base::make_error(base::Code::kArgument, describe(comment, what));
+  [[nodiscard]] base::Error refuse(std::string_view comment, const char* what, const char* advice) const {
+    return base::advised_error(base::Code::kArgument, describe(comment, what), advice);
   }
 
   static constexpr char kOneTransaction[] = "is not obeyed: each migration is one transaction";
-  static constexpr char kUnclear[] = "is no known marker, so the down part is unclear; correct or remove this line";
+  static constexpr char kUnclear[] = "is no known marker, so the down part is unclear";
+  static constexpr char kCorrect[] = "correct or remove this line";
 
   std::string_view rest_;
   std::size_t line_ = 1;

@@ -4,6 +4,7 @@
 #include <span>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "exec/sandbox/sql_outline.h"
 
 namespace exec {
@@ -173,10 +174,11 @@ std::string Confinement::refusal_of_call(const char* function) {
 base::Status refuse_acting_checks(std::string_view sql) {
   for (const std::string& name : calls_in_checks(sql))
     if (!refused_function(Confined::kReading, Sees::kDatabase, "", name.c_str()).empty())
-      return base::make_error(
-          base::Code::kRefused,
-          outline_of(name) +
-              "() is not possible in a CHECK: it would run for everybody who writes that table; nothing was changed");
+      return base::with_facts(
+          {base::Code::kRefused,
+           outline_of(name) +
+               "() is not possible in a CHECK: it would run for everybody who writes that table; nothing was changed"},
+          {.states_outcome = true});
   return {};
 }
 

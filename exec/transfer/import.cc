@@ -5,10 +5,12 @@
 
 #include <array>
 #include <memory>
+#include <new>
 #include <utility>
 #include <vector>
 
 #include "base/checksum.h"
+#include "base/error_facts.h"
 #include "base/os/posix_env.h"
 #include "base/os/spare_room.h"
 #include "exec/copy.h"
@@ -18,6 +20,7 @@
 #include "exec/transfer/file_format.h"
 #include "exec/transfer/gunzip.h"
 #include "exec/transfer/row_import.h"
+#include "exec/transfer/row_memory.h"
 #include "exec/transfer/sql/dump.h"
 #include "exec/transfer/sql/script_import.h"
 #include "exec/transfer/text_file.h"
@@ -171,9 +174,10 @@ class Importer {
                                    replaces ? OldTables::kReplace : OldTables::kRefuse, lock_wait_ms(supervisor_));
     if (pages) return Report{Format::kSqlite};
     if (pages.error().code != base::Code::kExists) return explained(pages.error(), supervisor_);
-    return base::make_error(base::Code::kExists, "the database \"" + request_.place.database +
-                                                     "\" already has tables; nothing was changed; add " +
-                                                     request_.replace_advice);
+    return base::with_facts(
+        {base::Code::kExists, "the database \"" + request_.place.database +
+                                  "\" already has tables; nothing was changed; add " + request_.replace_advice},
+        {.states_outcome = true});
   }
 
   base::Result<Report> of_text(base::TextReader& text, Format format) {
@@ -207,8 +211,10 @@ class Importer {
     HQL_TRY(begin(connection));
     const auto report = read_into(connection, text, format);
     if (report) return connection.own("COMMIT");
+    // A function in a DEFAULT is refused only when it runs, and SQLite passes its code on.
     const bool needs_the_node =
-        without_effects.sees != supervisor_.sees && report.error().message.find("hql_") != std::string::npos;
+        connection.has_refused_effect() || (without_effects.sees != supervisor_.sees &&
+                                            report.error().sqlite_code == base::extended_code(base::Code::kRefused));
     return needs_the_node ? base::ok() : report.error();
   }
 
@@ -217,7 +223,18 @@ class Importer {
     return connection.own("PRAGMA cache_size = -8192; BEGIN IMMEDIATE");
   }
 
+  // A row below piece_size_max() can still find no memory. Nothing is committed here, so the outcome is known.
   base::Result<Report> read_into(Supervised& connection, base::TextReader& text, Format format) {
+    try {
+      auto report = read_all(connection, text, format);
+      if (report || report.error().sqlite_code != SQLITE_NOMEM) return report;
+      return out_of_memory(base::facts_of(report.error()).line);
+    } catch (const std::bad_alloc&) {
+      return out_of_memory(0);
+    }
+  }
+
+  base::Result<Report> read_all(Supervised& connection, base::TextReader& text, Format format) {
     Report report{format, text.encoding()};
     step_ = options_.preview == Preview::kNo ? "importing" : "checking";
     if (!has_rows(format) && size_ <= kSmallFile) HQL_TRY(warn_of_down_part(text, report));
@@ -256,9 +273,10 @@ class Importer {
 
   static base::Result<Report> repeated(const base::Bytes& before, std::uint64_t fingerprint, Format format) {
     if (before.size() <= sizeof fingerprint || base::load_u64(before.data()) != fingerprint)
-      return base::make_error(
-          base::Code::kArgument,
-          "this idempotency key was used for another request within the last hour; nothing was applied");
+      return base::with_facts(
+          {base::Code::kArgument,
+           "this idempotency key was used for another request within the last hour; nothing was applied"},
+          {.states_outcome = true});
     HQL_ASSIGN(answer, decode_answer(base::ByteView(before).subspan(sizeof fingerprint)));
     return Report{
         .format = format, .rows = answer.rows_changed, .last_rowid = answer.last_rowid, .repeated = answer.json};
@@ -281,11 +299,9 @@ base::Result<Report> run_import(const Import& request, const Supervisor& supervi
   auto report = Importer(request, supervisor).run();
   if (report) return report;
   base::Error error = report.error();
-  const bool says_it =
-      error.message.find("nothing was") != std::string::npos || error.message.find("not applied") != std::string::npos;
   const bool may_be_applied = error.code == base::Code::kUnknownOutcome || error.code == base::Code::kCommitted ||
                               (error.code == base::Code::kSql && (error.sqlite_code & 0xff) == SQLITE_IOERR);
-  if (!says_it && !may_be_applied) error.message += "; nothing was changed";
+  if (!base::facts_of(error).states_outcome && !may_be_applied) error.message += "; nothing was changed";
   return error;
 }
 

@@ -14,9 +14,6 @@
 
 namespace exec::transfer {
 
-// Bytes of one statement, and of one row of CSV or JSON. The sandbox takes no longer value.
-inline constexpr std::size_t kPieceMax = std::size_t{256} << 20;
-
 enum class Format : std::uint8_t { kCsv, kJson, kJsonLines, kSql, kSqlite };
 const char* name_of(Format format);
 // kArgument lists the names.

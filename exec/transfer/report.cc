@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/text/hex.h"
 #include "base/text/json_writer.h"
 
@@ -90,7 +91,9 @@ base::Error wrong_line(std::uint64_t line, const std::string& what) {
 
 base::Error at_line(std::uint64_t line, base::Error error) {
   error.message.insert(0, "line " + std::to_string(line) + ": ");
-  return error;
+  base::ErrorFacts facts = base::facts_of(error);
+  facts.line = line;
+  return base::with_facts(std::move(error), std::move(facts));
 }
 
 std::string with_lines(const std::string& text, std::uint64_t first_line, std::uint64_t more) {

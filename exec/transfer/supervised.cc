@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/error_text.h"
 #include "base/os/posix_env.h"
+#include "base/text/error_text.h"
 #include "exec/connection.h"
 #include "vfs/activity/activity_control.h"
 #include "vfs/shim.h"
@@ -32,7 +32,7 @@ base::Error explained(const base::Error& error, const Supervisor& supervisor) {
                                                    std::to_string(lock_wait_ms(supervisor)) + " ms, the limit of " +
                                                    supervisor.lock.setting + base::lock_holder_in(known.message));
   if (code == SQLITE_FULL) return base::make_error(base::Code::kFull, "the disk of this node is full; make room");
-  return known;
+  return base::restore_facts(std::move(known));
 }
 
 int lock_wait_ms(const Supervisor& supervisor) {
@@ -67,6 +67,12 @@ Supervised::Supervised(base::Connection db, Confined how, const Supervisor& supe
       clock_(supervisor, bytes),
       sandbox_(std::move(db), {how,
                                [this](const Sandbox::Action& action, std::string& refused) {
+                                 if (!refused.empty() && supervisor_.sees == Sees::kNodeToRead) {
+                                   const std::string anyway =
+                                       refusal(Confined::kImport, Sees::kNode, action.code, action.one, action.two);
+                                   if (!anyway.empty()) refused = anyway;
+                                   has_refused_effect_ = anyway.empty();
+                                 }
                                  return authorize_ ? authorize_(action, refused) : SQLITE_OK;
                                },
                                [this]() -> base::Status {

@@ -48,6 +48,8 @@ class Supervised {
   [[nodiscard]] const Supervisor& supervisor() const { return supervisor_; }
   // Is asked after the sandbox, as Sandbox::Policy::authorize. May be empty.
   void set_authorize(Authorize authorize) { authorize_ = std::move(authorize); }
+  // A function was refused only because the supervisor has Sees::kNodeToRead.
+  [[nodiscard]] bool has_refused_effect() const { return has_refused_effect_; }
 
   // As in Sandbox.
   base::Result<base::Compiled> next(const char*& sql);
@@ -65,6 +67,7 @@ class Supervised {
   const vfs::ActivitySlot* const slot_;  // null: the supervisor watches, or the database is not replicated
   Clock clock_;
   Authorize authorize_;
+  bool has_refused_effect_ = false;
   Sandbox sandbox_;
 };
 

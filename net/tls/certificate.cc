@@ -16,6 +16,7 @@
 #include <ctime>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/text/ascii.h"
 #include "base/text/line_counter.h"
 #include "net/address.h"
@@ -38,7 +39,7 @@ Source source_of(const std::string& text) {
 }
 
 base::Error wrong(const Pem& pem, const std::string& why) {
-  return base::make_error(Code::kConfig, pem.name + ": " + why);
+  return base::with_facts({Code::kConfig, pem.name + ": " + why}, {.key = pem.name.substr(0, pem.name.find(' '))});
 }
 
 std::string text_of(const ASN1_TIME* time) {

@@ -51,58 +51,57 @@ base::Error unknown_key(const std::string& source, const std::string& name) {
   return base::make_error(Code::kConfig, message);
 }
 
-// `message` begins with a key and a colon.
-base::Error key_error(const Config& config, const Table& table, const std::string& message) {
-  const std::string key = message.substr(0, message.find(':'));
+base::Error key_error(const Config& config, const Table& table, const std::string& key, const std::string& why) {
   const std::string place = config.overridden.contains(key) ? config.source : place_of(key, table, config.source);
-  return base::make_error(Code::kConfig, place + ": " + message);
+  return base::make_error(Code::kConfig, place + ": " + key + ": " + why);
 }
 
 Status check_tls(const Config& config, const Table& table) {
-  const auto fail = [&](const std::string& message) { return key_error(config, table, message); };
+  const auto fail = [&](const auto& key, const std::string& why) { return key_error(config, table, key, why); };
   const auto alone = [&](const std::string& one, const std::string& one_key, const std::string& other,
                          const std::string& other_key) {
-    return one.empty() || !other.empty() ? Status() : Status(fail(one_key + ": " + other_key + " is missing"));
+    return one.empty() || !other.empty() ? Status() : Status(fail(one_key, other_key + " is missing"));
   };
   HQL_TRY(alone(config.tls_raft_key, "tls_raft_key", config.tls_raft_cert, "tls_raft_cert"));
   HQL_TRY(alone(config.tls_raft_cert, "tls_raft_cert", config.tls_raft_key, "tls_raft_key"));
   HQL_TRY(alone(config.tls_api_key, "tls_api_key", config.tls_api_cert, "tls_api_cert"));
   HQL_TRY(alone(config.tls_api_cert, "tls_api_cert", config.tls_api_key, "tls_api_key"));
   if (!config.tls_ca.empty() && config.tls_raft_cert.empty())
-    return fail("tls_ca: this node has no certificate from that CA; set tls_raft_key and tls_raft_cert");
+    return fail("tls_ca", "this node has no certificate from that CA; set tls_raft_key and tls_raft_cert");
   if (!config.tls_ca.empty() && config.tls_raft_danger_tls_no_verify)
-    return fail("tls_ca: tls_raft_danger_tls_no_verify says that nothing is checked; remove one of them");
+    return fail("tls_ca", "tls_raft_danger_tls_no_verify says that nothing is checked; remove one of them");
   if (config.tls_raft_optional && !config.raft_tls())
-    return fail(
-        "tls_raft_optional: this node does not speak TLS; set tls_auto_certificates, or tls_raft_key and "
-        "tls_raft_cert");
+    return fail("tls_raft_optional",
+                "this node does not speak TLS; set tls_auto_certificates, or tls_raft_key and "
+                "tls_raft_cert");
   return {};
 }
 
 Status check_whole(const Config& config, const Table& table) {
-  const auto fail = [&](const std::string& message) { return key_error(config, table, message); };
+  const auto fail = [&](const auto& key, const std::string& why) { return key_error(config, table, key, why); };
   HQL_TRY(check_tls(config, table));
   if (!config.nodes.empty() && config.self() == nullptr)
-    return fail("node_id: " + std::to_string(config.node_id.value) + " is not in nodes (" + join_nodes(config) + ")");
+    return fail("node_id", "" + std::to_string(config.node_id.value) + " is not in nodes (" + join_nodes(config) + ")");
   if (config.heartbeat_ms * 3 > config.election_timeout_ms)
-    return fail("heartbeat_ms: " + std::to_string(config.heartbeat_ms) +
-                " is more than a third of election_timeout_ms (" + std::to_string(config.election_timeout_ms) +
-                "): followers would campaign against a living leader");
+    return fail("heartbeat_ms",
+                "" + std::to_string(config.heartbeat_ms) + " is more than a third of election_timeout_ms (" +
+                    std::to_string(config.election_timeout_ms) + "): followers would campaign against a living leader");
   const bool joins = !config.join.empty();
   if (joins && config.nodes.empty())
-    return fail("nodes: a node that joins a cluster says here where it can be reached: nodes = [\"" +
-                std::to_string(config.node_id.value) + " HOST:PORT HOST:PORT\"]");
+    return fail("nodes", "a node that joins a cluster says here where it can be reached: nodes = [\"" +
+                             std::to_string(config.node_id.value) + " HOST:PORT HOST:PORT\"]");
   if (config.nodes.size() > 1 || joins) {
     for (const auto& node : config.nodes)
       if (port_of(node.raft_addr) == 0)
-        return fail("nodes: \"" + node.raft_addr + "\": port 0 is for a single node; the others must know the port");
+        return fail("nodes", "\"" + node.raft_addr + "\": port 0 is for a single node; the others must know the port");
     // Any user of the machine could take the address of a node that is down, join in its name, and keep it out for ever.
     const std::string count = std::to_string(std::max<std::size_t>(config.nodes.size(), 2));
     if (config.secret_raft.empty())
-      return fail("secret_raft: missing; a cluster of " + count +
-                  " nodes needs one, the same on each: the output of `openssl rand -hex 32`, or let `hiqlite "
-                  "generate-config --nodes " +
-                  count + " --out DIR` write the files");
+      return fail("secret_raft",
+                  "missing; a cluster of " + count +
+                      " nodes needs one, the same on each: the output of `openssl rand -hex 32`, or let `hiqlite "
+                      "generate-config --nodes " +
+                      count + " --out DIR` write the files");
   }
   return {};
 }
@@ -121,8 +120,8 @@ Status take_id_from_host(Config& config, const Table& table, const Environment& 
       return {};
     }
   }
-  return key_error(config, table,
-                   "node_id_from: HOSTNAME is \"" + host +
+  return key_error(config, table, "node_id_from",
+                   "HOSTNAME is \"" + host +
                        "\", expected a name with a number at its end, such as \"hiqlite-0\"; "
                        "or set node_id instead");
 }
@@ -201,12 +200,12 @@ Status find_secrets(const Table& table, const std::set<std::string>& wanted, con
       continue;
     }
     if (wanted.contains(name))
-      return key_error(config, table,
-                       name + ": it is \"$SECRETS\", and no secrets_file or credential has it; add it there");
+      return key_error(config, table, name,
+                       "it is \"$SECRETS\", and no secrets_file or credential has it; add it there");
     // The name of the variable is not quoted: it could be a secret after all.
     for (const ConfigEntry& entry : table)
       if (entry.name == name && needs_its_variable(name) && !variable_of(entry).empty())
-        return key_error(config, table, name + ": it names a variable of the environment, and that is not set");
+        return key_error(config, table, name, "it names a variable of the environment, and that is not set");
   }
   return {};
 }

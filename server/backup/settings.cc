@@ -1,6 +1,7 @@
 // See settings.h.
 #include "server/backup/settings.h"
 
+#include "base/error_facts.h"
 #include "base/os/posix_env.h"
 #include "base/text/recovery_time.h"
 #include "base/text/utc_time.h"
@@ -12,7 +13,7 @@ namespace {
 base::Result<RestoreSetting> restore_setting(const node::Config& config, std::vector<std::string>& doubts) {
   const std::string& text = config.backup_restore;
   const auto wrong = [&](const std::string& why) {
-    return base::make_error(base::Code::kConfig, "backup_restore: \"" + text + "\": " + why);
+    return base::key_error(base::Code::kConfig, "backup_restore", ": \"" + text + "\": " + why);
   };
   RestoreSetting setting;
   setting.or_empty = text == "latest_or_empty";
@@ -53,7 +54,7 @@ base::Status read_cron(const node::Config& config, const std::string& key, const
                        std::optional<Cron>& out, std::vector<std::string>& doubts) {
   if (text.empty()) return {};
   const auto cron = Cron::parse(text, config.like_hiqlite() ? Cron::Dialect::kHiqlite : Cron::Dialect::kCrontab);
-  if (!cron) return base::make_error(cron.error().code, key + ": " + cron.error().message);
+  if (!cron) return base::key_error(cron.error().code, key, ": " + cron.error().message);
   const std::string start = key + ": \"" + text + "\" ";
   if (!cron->next(base::posix_env().wall_clock()))
     doubts.push_back(start + "names no future time; check its day, month and year");

@@ -130,8 +130,9 @@ int Parser::on_head() {
   if (!read_target()) return wrong(400, "the request's target is not a path with an optional query");
   http_1_1_ = parser_.http_major == 1 && parser_.http_minor >= 1;
   if (parser_.http_major != 1) return wrong(505, "this server speaks HTTP/1.1");
-  chunked_ = (parser_.flags & F_CHUNKED) != 0;
-  body_announced_ = chunked_ || parser_.content_length == ~std::uint64_t{0} ? 0 : parser_.content_length;
+  // http_parser refuses a length that is no number, two lengths, and a last coding other than chunked.
+  chunked_ = request_.headers.contains("transfer-encoding");
+  body_announced_ = chunked_ ? 0 : std::strtoull(std::string(request_.header("content-length")).c_str(), nullptr, 10);
   keep_alive_ = http_should_keep_alive(&parser_) != 0;
   event_ = Event::kHead;
   http_parser_pause(&parser_, 1);

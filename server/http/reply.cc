@@ -28,8 +28,9 @@ void send_refusal(Answer& answer, const Refusal& refusal) {
 }
 
 base::Error no_room_for_request() {
-  return base::make_error(base::Code::kBusy,
-                          "too many large requests are under way; nothing was applied, try again later");
+  return base::with_facts(
+      {base::Code::kBusy, "too many large requests are under way; nothing was applied, try again later"},
+      {.states_outcome = true});
 }
 
 int status_of(const base::Error& error) {

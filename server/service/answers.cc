@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "cache/answers.h"
 #include "client/client.h"
 #include "exec/joining.h"
@@ -48,9 +49,10 @@ base::Status keep_answer(node::Node& node, sqlite3* db, const std::string& key, 
   const std::uint64_t room = is_of_call(key) ? kAnswersBytesMax / 2 : kAnswersBytesMax;
   for (const cache::CacheInfo& each : node.shared()->caches().list())
     if (cache::is_answers(each.name) && each.bytes > room)
-      return base::make_error(base::Code::kFull,
-                              "the cluster remembers as many idempotency keys as it can; each is forgotten after an "
-                              "hour; nothing was applied");
+      return base::with_facts({base::Code::kFull,
+                               "the cluster remembers as many idempotency keys as it can; each is forgotten after an "
+                               "hour; nothing was applied"},
+                              {.states_outcome = true});
   return keep_answer(db, key, std::move(answer));
 }
 

@@ -26,7 +26,7 @@ using Next = net::RequestStream::Next;
 constexpr std::size_t kPendingMax = 64;             // requests of one connection without an answer
 constexpr Micros kIdleMax = 120 * base::kSecond;    // without a lock, a topic and a request
 constexpr Micros kRequestMax = 60 * base::kSecond;  // for one request to arrive
-// Askers of this process begin with the highest bit (ext/functions/caller.cc), those of the local socket are small numbers.
+// Askers of this process begin with the highest bit (client/in_process.cc), those of the local socket are small numbers.
 constexpr std::uint64_t kOfAnotherHost = std::uint64_t{1} << 62;
 
 class RemoteCaller final : public http::Upgraded, public std::enable_shared_from_this<RemoteCaller> {

@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "net/address.h"
@@ -22,7 +23,8 @@ base::Result<net::Pem> read_pem(const std::string& key, const std::string& path)
   char* const real = ::realpath(path.c_str(), nullptr);
   const auto bytes = base::read_file(base::posix_env(), real != nullptr ? real : path, kFileMax);
   ::free(real);
-  if (!bytes) return base::make_error(base::Code::kConfig, pem.name + ": cannot be read: " + bytes.error().message);
+  if (!bytes)
+    return base::key_error(base::Code::kConfig, key, " \"" + path + "\": cannot be read: " + bytes.error().message);
   pem.text = base::text_of(*bytes);
   return pem;
 }
@@ -111,15 +113,17 @@ base::Result<std::unique_ptr<Certificates>> Certificates::load(const node::Confi
   return all;
 }
 
-std::string Certificates::fault_of(const Kind& kind) {
-  if (kind.files.cert.empty() || !kind.host) return "";
-  const base::Status fit = kind.context->check_own(*kind.host);
-  return fit ? "" : kind.files.cert_key + " \"" + kind.files.cert + "\": " + fit.error().message;
+base::Status Certificates::fault_of(const Kind& kind) {
+  const base::Status fit = kind.files.cert.empty() || !kind.host ? base::ok() : kind.context->check_own(*kind.host);
+  if (fit) return {};
+  return base::key_error(base::Code::kConfig, kind.files.cert_key,
+                         " \"" + kind.files.cert + "\": " + fit.error().message);
 }
 
-std::vector<std::string> Certificates::faults() const {
-  std::vector<std::string> all = {fault_of(raft_), fault_of(api_)};
-  std::erase(all, "");
+std::vector<base::Error> Certificates::faults() const {
+  std::vector<base::Error> all;
+  for (const base::Status& each : {fault_of(raft_), fault_of(api_)})
+    if (!each) all.push_back(each.error());
   return all;
 }
 
@@ -157,9 +161,9 @@ void Certificates::look(Kind& kind) {
     const std::string news = content->chain.name + " was reloaded, and is used for new connections";
     base::log_info("tls: " + news);
     tell_(news);
-    if (const std::string fault = fault_of(kind); !fault.empty()) {
-      base::log_warn("tls: " + fault);
-      tell_(fault);
+    if (const base::Status fit = fault_of(kind); !fit) {
+      base::log_warn("tls: " + fit.error().message);
+      tell_(fit.error().message);
     }
     return;
   }

@@ -32,7 +32,7 @@ class Certificates {
   [[nodiscard]] const std::shared_ptr<net::TlsContext>& api() const { return api_.context; }
 
   // Why clients or other nodes will refuse the files that were read: their usage, host or CA. Not after watch().
-  [[nodiscard]] std::vector<std::string> faults() const;
+  [[nodiscard]] std::vector<base::Error> faults() const;
 
   // When the certificates in use expire; only those from files. Any thread.
   [[nodiscard]] std::vector<http::CertificateEnd> ends() const;
@@ -69,7 +69,7 @@ class Certificates {
   static base::Result<Content> read(const Files& files);
   static base::Result<net::TlsSettings> settings(const Files& files, const Content& content);
   base::Status open(Kind& kind, const node::Config& config);
-  static std::string fault_of(const Kind& kind);
+  static base::Status fault_of(const Kind& kind);
   void note_ends(const Files& files, const net::TlsSettings& used);
   void look_later();
   void look(Kind& kind);

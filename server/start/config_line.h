@@ -6,7 +6,7 @@
 
 namespace server {
 
-// Puts "node.toml:4: " before a message that begins with a key of the configuration file. Reads that file again.
+// Puts "node.toml:4: " before an error whose ErrorFacts::key is in the configuration file, and drops that fact. Reads the file again.
 base::Error with_config_line(const node::Config& config, base::Error error);
 
 }  // namespace server

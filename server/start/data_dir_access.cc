@@ -16,6 +16,7 @@
 #include <system_error>
 #include <vector>
 
+#include "base/error_facts.h"
 #include "base/file_names.h"
 #include "base/log.h"
 #include "base/os/file_owner.h"
@@ -65,23 +66,25 @@ base::Result<bool> only_of_node(const std::string& data_dir) {
     if (!of_node(at->path()) && name != base::kLostAndFound) return false;
   }
   if (error)
-    return base::make_error(Code::kPermission,
-                            "data_dir: cannot list " + data_dir + ": " + base::errno_text(error.value()));
+    return base::key_error(Code::kPermission, "data_dir",
+                           ": cannot list " + data_dir + ": " + base::errno_text(error.value()));
   return true;
 }
 
 base::Error of_another_user(const std::string& data_dir, const std::string& what, uid_t user) {
-  return base::make_error(Code::kPermission, "data_dir \"" + data_dir + "\" " + what + " " + user_name(user) +
-                                                 ", and this process runs as " + user_name(::geteuid()) +
-                                                 ": start it as the owner, give it a directory inside of this one, "
-                                                 "or change the owner (chown -R)");
+  return base::key_error(Code::kPermission, "data_dir",
+                         " \"" + data_dir + "\" " + what + " " + user_name(user) + ", and this process runs as " +
+                             user_name(::geteuid()) +
+                             ": start it as the owner, give it a directory inside of this one, "
+                             "or change the owner (chown -R)");
 }
 
 base::Error open_to_all(const std::string& data_dir) {
-  return base::make_error(Code::kPermission, "data_dir \"" + data_dir +
-                                                 "\" has other files, and every user may write to it: give the node a "
-                                                 "directory of its own, for example " +
-                                                 data_dir + "/hiqlite-data");
+  return base::key_error(Code::kPermission, "data_dir",
+                         " \"" + data_dir +
+                             "\" has other files, and every user may write to it: give the node a "
+                             "directory of its own, for example " +
+                             data_dir + "/hiqlite-data");
 }
 
 // A directory of root that this user may write to. Its mode cannot be changed, so every start sees it as the first one did.
@@ -103,8 +106,8 @@ Status check_volume(const std::string& data_dir, mode_t mode) {
     shared = shared || (!of_node(at->path()) && !of_file_system && !of_this_user);
   }
   if (error)
-    return base::make_error(Code::kPermission,
-                            "data_dir: cannot list " + data_dir + ": " + base::errno_text(error.value()));
+    return base::key_error(Code::kPermission, "data_dir",
+                           ": cannot list " + data_dir + ": " + base::errno_text(error.value()));
   if ((mode & S_IWOTH) != 0 && shared && !in_use) return open_to_all(data_dir);
   return {};
 }
@@ -114,8 +117,9 @@ Status set_mode(const std::string& path, mode_t mode, gid_t group) {
   struct stat info {};
   if (::lstat(path.c_str(), &info) != 0 || S_ISLNK(info.st_mode) || info.st_uid != ::geteuid()) return {};
   if (group != kAsItIs && info.st_gid != group && ::lchown(path.c_str(), static_cast<uid_t>(-1), group) != 0)
-    return base::make_error(Code::kPermission, "data_group: cannot give " + path + " to the group: " +
-                                                   base::errno_text(errno) + "; this process's user must be a member");
+    return base::key_error(Code::kPermission, "data_group",
+                           ": cannot give " + path + " to the group: " + base::errno_text(errno) +
+                               "; this process's user must be a member");
   if ((info.st_mode & 07777) == mode || ::chmod(path.c_str(), mode) == 0) return {};
   return base::make_error(Code::kPermission, "cannot set who may read " + path + ": " + base::errno_text(errno));
 }
@@ -167,8 +171,9 @@ bool give_tree(int parent, const std::string& name, base::FileOwner owner) {
 
 Status may_give_data_dir(const std::string& data_dir, base::FileOwner owner) {
   const auto refusal = [&](const std::string& why) {
-    return base::make_error(Code::kPermission, "data_dir \"" + data_dir + "\" " + why + "; give that to " +
-                                                   user_name(owner.user) + " with chown -R");
+    return base::key_error(
+        Code::kPermission, "data_dir",
+        " \"" + data_dir + "\" " + why + "; give that to " + user_name(owner.user) + " with chown -R");
   };
   std::error_code error;
   for (std::filesystem::directory_iterator at(data_dir, error), end; !error && at != end; at.increment(error)) {
@@ -200,15 +205,16 @@ base::Result<Readers> readers_of(const std::string& data_group) {
   struct group* found = nullptr;
   if (::getgrnam_r(data_group.c_str(), &row, room.data(), room.size(), &found) == 0 && found != nullptr)
     return Readers(row.gr_gid);
-  return base::make_error(Code::kConfig, "data_group: \"" + data_group +
-                                             "\" is no group of this machine; give the name or the number of one "
-                                             "(getent group)");
+  return base::key_error(Code::kConfig, "data_group",
+                         ": \"" + data_group +
+                             "\" is no group of this machine; give the name or the number of one "
+                             "(getent group)");
 }
 
 Status check_owner(const std::string& data_dir) {
   struct stat info {};
   if (::stat(data_dir.c_str(), &info) != 0)
-    return base::make_error(Code::kPermission, "data_dir: " + data_dir + ": " + base::errno_text(errno));
+    return base::key_error(Code::kPermission, "data_dir", ": " + data_dir + ": " + base::errno_text(errno));
   if (info.st_uid == 0 && ::geteuid() != 0 && ::faccessat(AT_FDCWD, data_dir.c_str(), W_OK | X_OK, AT_EACCESS) == 0) {
     HQL_TRY(check_volume(data_dir, info.st_mode));
     return node::check_names_are_free(base::posix_env(), data_dir);

@@ -8,6 +8,7 @@
 #include <string_view>
 #include <system_error>
 
+#include "base/error_facts.h"
 #include "base/os/posix_env.h"
 #include "node/config/hiqlite_keys.h"
 
@@ -170,8 +171,8 @@ Result<Warnings> check_hiqlite_data(const node::Config& config) {
     if (!data && data.error().code == Code::kNotFound && !config.embedded()) return Warnings{data.error().message};
     const Status usable = data ? check_source(*data, config) : data.error();
     if (usable) return Warnings();
-    return base::make_error(Code::kConfig,
-                            "backup_restore = \"" + config.backup_restore + "\": " + usable.error().message);
+    return base::key_error(Code::kConfig, "backup_restore",
+                           " = \"" + config.backup_restore + "\": " + usable.error().message);
   }
   if (!directory) return Warnings();
   if (config.backup_restore.empty() || config.backup_restore == "latest_or_empty")

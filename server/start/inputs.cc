@@ -9,6 +9,7 @@
 #include <system_error>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "exec/extensions.h"
@@ -23,13 +24,13 @@ namespace {
 
 base::Status check_url(const std::string& key, const std::string& url) {
   const base::Status usable = url.empty() ? base::ok() : net::check_url(url);
-  return usable ? usable : base::make_error(base::Code::kConfig, key + ": " + usable.error().message);
+  return usable ? usable : base::key_error(base::Code::kConfig, key, ": " + usable.error().message);
 }
 
 base::Status check_webhook_db(const node::Config& config) {
   if (config.webhook_db.empty()) return {};
   const base::Status valid = pages::valid_database_name(config.webhook_db);
-  return valid ? valid : base::make_error(base::Code::kConfig, "webhook_db: " + valid.error().message);
+  return valid ? valid : base::key_error(base::Code::kConfig, "webhook_db", ": " + valid.error().message);
 }
 
 base::Result<Inputs> read_each_input(const node::Config& config) {
@@ -39,11 +40,11 @@ base::Result<Inputs> read_each_input(const node::Config& config) {
   HQL_ASSIGN(readers, readers_of(config.data_group));
   HQL_ASSIGN(backups, backup::read_settings(config));
   if (!config.s3_url.empty()) HQL_TRY(backup::open_s3(base::posix_env(), backup::s3_place(config)));
-  std::vector<std::string> faults = certificates->faults();
+  std::vector<base::Error> faults = certificates->faults();
   const base::Status folder = config.backup_dir.empty() ? base::ok() : check_writable("backup_dir", config.backup_dir);
   for (const base::Status& each : {folder, check_url("s3_url", config.s3_url),
                                    check_url("webhook_url", config.webhook_url), check_webhook_db(config)})
-    if (!each) faults.push_back(each.error().message);
+    if (!each) faults.push_back(each.error());
   return Inputs{std::move(certificates), readers, std::move(backups), std::move(faults)};
 }
 
@@ -58,26 +59,26 @@ base::Result<Inputs> read_inputs(const node::Config& config) {
 base::Status check_writable(const std::string& key, const std::string& folder) {
   std::error_code error;
   std::filesystem::path there = std::filesystem::absolute(folder, error);
-  const std::string start = key + " \"" + folder + "\": ";
+  const std::string start = " \"" + folder + "\": ";
   // A link without a target is in the way too.
   while (!std::filesystem::exists(std::filesystem::symlink_status(there, error)) && there.has_relative_path()) {
     if (error == std::errc::filename_too_long)
-      return base::make_error(base::Code::kConfig, start + "the name is too long; name another path");
+      return base::key_error(base::Code::kConfig, key, start + "the name is too long; name another path");
     there = there.parent_path();
   }
   if (std::filesystem::is_symlink(there, error) && !std::filesystem::exists(there, error))
-    return base::make_error(
-        base::Code::kConfig,
+    return base::key_error(
+        base::Code::kConfig, key,
         start + there.string() +
             " is not a directory, but a link without a target; mount its volume, or create the target");
   if (!std::filesystem::is_directory(there, error))
-    return base::make_error(base::Code::kConfig, start + there.string() + " is not a directory; name another path");
+    return base::key_error(base::Code::kConfig, key, start + there.string() + " is not a directory; name another path");
   if (::faccessat(AT_FDCWD, there.c_str(), W_OK | X_OK, AT_EACCESS) == 0) return {};
   const int number = errno;
-  return base::make_error(base::Code::kPermission,
-                          start + "cannot write to " + there.string() + ": " + base::errno_text(number) +
-                              "; create the folder for the node's user" +
-                              (number == EROFS ? ", on a writable volume (systemd: add it to ReadWritePaths=)" : ""));
+  return base::key_error(base::Code::kPermission, key,
+                         start + "cannot write to " + there.string() + ": " + base::errno_text(number) +
+                             "; create the folder for the node's user" +
+                             (number == EROFS ? ", on a writable volume (systemd: add it to ReadWritePaths=)" : ""));
 }
 
 std::string raft_listen_address(const node::Config& config) {

@@ -21,7 +21,7 @@ struct Inputs {
   std::optional<gid_t> readers;  // `data_group`
   backup::Settings backups;
   // For people: settings that will not work. The node starts all the same, because its databases matter more.
-  std::vector<std::string> faults;
+  std::vector<base::Error> faults;
 };
 
 // Writes nothing. It makes `extensions` those of the node in this process. kConfig: the node must not start.

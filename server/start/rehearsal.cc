@@ -7,6 +7,7 @@
 #include <atomic>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/os/file_owner.h"
 #include "base/os/mounts.h"
 #include "base/os/posix_env.h"
@@ -48,7 +49,10 @@ Status check_data_dir(const node::Config& config, Findings& found) {
 void check_users(const node::Config& config, Findings& found) {
   std::vector<std::string> told;
   const http::UsersFile users(config.api_users_file, [&told](const std::string& what) { told.push_back(what); });
-  if (!users.trouble().empty()) return found.errors.push_back(base::make_error(Code::kConfig, users.trouble()));
+  // An error inside that file names its own line.
+  const char* const key = ::access(config.api_users_file.c_str(), R_OK) == 0 ? "" : "api_users_file";
+  if (!users.trouble().empty())
+    return found.errors.push_back(base::with_facts({Code::kConfig, users.trouble()}, {.key = key}));
   found.warnings.insert(found.warnings.end(), told.begin(), told.end());
 }
 
@@ -76,8 +80,9 @@ Status check_membership(const node::Config& config, gid_t group) {
   if (::geteuid() == 0 || ::getegid() == group || ::group_member(group) != 0) return {};
   struct stat info {};
   if (::stat(config.data_dir.c_str(), &info) == 0 && (info.st_gid == group || info.st_uid != ::geteuid())) return {};
-  return base::make_error(Code::kPermission, "data_group: cannot give the databases to \"" + config.data_group +
-                                                 "\"; this process's user must be a member");
+  return base::key_error(
+      Code::kPermission, "data_group",
+      ": cannot give the databases to \"" + config.data_group + "\"; this process's user must be a member");
 }
 
 Status find_on_server(const node::Config& config, const backup::Settings& settings) {
@@ -112,14 +117,15 @@ void check_restore(const node::Config& config, const backup::Settings& settings,
   const std::string text = "backup_restore = \"" + config.backup_restore + "\": " + there.error().message;
   // One node's file or folder is enough for a cluster. A node that has run before may have data, and then ignores the key.
   const bool needed = (on_server || config.embedded()) && !exists(config.data_dir + "/id");
-  if (needed) return found.errors.push_back(base::make_error(Code::kConfig, text));
+  if (needed) return found.errors.push_back(base::with_facts({Code::kConfig, text}, {.key = "backup_restore"}));
   found.warnings.push_back(text);
 }
 
 void check_inputs(const node::Config& config, Findings& found) {
   const auto inputs = read_inputs(config);
   if (!inputs) return found.errors.push_back(inputs.error());
-  for (const std::string& fault : inputs->faults) found.errors.push_back(base::make_error(Code::kConfig, fault));
+  for (const base::Error& fault : inputs->faults)
+    found.errors.push_back({Code::kConfig, fault.message, 0, fault.facts});
   const Status member = inputs->readers ? check_membership(config, *inputs->readers) : base::ok();
   if (!member) found.errors.push_back(member.error());
   found.warnings.insert(found.warnings.end(), inputs->backups.doubts.begin(), inputs->backups.doubts.end());

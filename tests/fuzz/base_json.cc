@@ -4,10 +4,13 @@
 //
 // input: levels u8 | text; the text is put inside that many arrays, and read with and without them
 #include <algorithm>
+#include <cstdint>
 #include <nlohmann/json.hpp>
 #include <string>
 
+#include "base/error_facts.h"
 #include "base/text/json.h"
+#include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
 #include "base/text/repeated_keys.h"
 #include "tests/fuzz/fuzz.h"
@@ -16,20 +19,34 @@ namespace {
 
 using base::Json;
 
-// Finds out why the library refuses a text.
-struct Refusal : nlohmann::detail::json_sax_acceptor<Json> {
-  int id = 0;
-  bool parse_error(std::size_t, const std::string&, const Json::exception& error) {
-    id = error.id;
-    return false;
-  }
+struct Acceptor final : base::JsonHandler {
+  bool null() override { return true; }
+  bool boolean(bool) override { return true; }
+  bool number_integer(std::int64_t) override { return true; }
+  bool number_unsigned(std::uint64_t) override { return true; }
+  bool number_float(double) override { return true; }
+  bool string(std::string&) override { return true; }
+  bool start_object() override { return true; }
+  bool key(std::string&) override { return true; }
+  bool end_object() override { return true; }
+  bool start_array() override { return true; }
+  bool end_array() override { return true; }
 };
 
+// Whether the library refuses the text for a number beyond the range. A syntax error must be at the same byte for both.
 bool overflows(const std::string& text) {
-  constexpr int kNumberOverflow = 406;
-  Refusal refusal;
-  Json::sax_parse(text, &refusal);
-  return refusal.id == kNumberOverflow;
+  try {
+    return Json::parse(text).is_discarded();
+  } catch (const Json::out_of_range&) {
+    return true;
+  } catch (const Json::parse_error& error) {
+    Acceptor acceptor;
+    const base::Status scanned = base::scan_json(text, "", acceptor);
+    FUZZ_REQUIRE(!scanned);
+    const std::size_t byte = base::facts_of(scanned.error()).byte;
+    FUZZ_REQUIRE(byte == error.byte || (byte == 0 && text.size() > base::kJsonScanDepthMax));
+    return false;
+  }
 }
 
 void check(const std::string& text) {

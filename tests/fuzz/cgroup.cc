@@ -1,12 +1,11 @@
-// Fuzz target: /proc/self/cgroup (cli/serve/cgroup.h). The roots always count, and no file is outside the cgroup file system.
+// Fuzz target: /proc/self/cgroup (base/os/memory_limit.h). The roots always count, and no file is outside the cgroup file system.
 //
 // input: the text
-#include "cli/serve/cgroup.h"
-
+#include "base/os/memory_limit.h"
 #include "tests/fuzz/fuzz.h"
 
 void fuzz::run(base::ByteView input) {
-  const auto files = cli::memory_limit_files(base::text_of(input));
+  const auto files = base::memory_limit_files(base::text_of(input));
   FUZZ_REQUIRE(files.contains("/sys/fs/cgroup/memory.max"));
   FUZZ_REQUIRE(files.contains("/sys/fs/cgroup/memory/memory.limit_in_bytes"));
   for (const std::string& file : files) {

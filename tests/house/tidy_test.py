@@ -35,6 +35,18 @@ class Tidy(unittest.TestCase):
     def assert_clean(self, path, *lines):
         self.assertEqual(found(path, source(*lines)), [], lines)
 
+    def test_ErrorText_IsSearchedInOneFileOnly(self):
+        for line in ['error.message.find("x");', 'why->message.starts_with("line ");', 'return done.error().message == "x";',
+                     'std::string_view(error.message).substr(4);', 'strstr(error.message.c_str(), "x");']:
+            self.assert_rule("message", "ext/a.cc", line)
+            self.assertNotIn((2, "message"), found("base/text/error_text.cc", source(line)))
+        self.assert_clean("ext/a.cc", 'error.message += "x";', "return error.message.empty() || error.message == said;", 'message.find("ask");')
+
+    def test_PrivatePartOfLibrary_IsReportedEverywhere(self):
+        for path in ("base/text/json.cc", "tests/ext/a.cc"):
+            self.assert_rule("private", path, "using Lexer = nlohmann::detail::lexer<Json, Input>;")
+        self.assert_clean("ext/a.cc", "base::detail::destroy_error(error);")
+
     def test_BannedCall_InCode_IsReported(self):
         for rule, line in [
                 ("throw", "if (bad) throw 1;"),

@@ -6,6 +6,7 @@
 #include <cstring>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "vfs/boundary.h"
 
 namespace vfs {
@@ -33,9 +34,9 @@ sqlite3_stmt* running_statement_of(sqlite3* db, int searched_max) {
 }  // namespace
 
 base::Error cancelled_error(const std::string& database) {
-  return base::make_error(
-      base::Code::kInterrupted,
-      "database " + database + ": the statement or its transaction was cancelled by hql_cancel(); it is not applied");
+  constexpr char kWhy[] = ": the statement or its transaction was cancelled by hql_cancel(); it is not applied";
+  return base::with_facts({base::Code::kInterrupted, "database " + database + kWhy},
+                          {.cancelled = true, .states_outcome = true});
 }
 
 Activity::Activity(std::shared_ptr<ActivityBoard> board, std::string database, Of of)

@@ -316,7 +316,7 @@ void Pipeline::not_published(const base::Error& why) {
   grant_.apply_through = outcome.id;  // the next grant of the write lock waits for it
   answer(groups_.front(), {outcome}, 0);
   groups_.pop_front();
-  fail_from(0, base::make_error(why.code, why.message + "; nothing was written"));
+  fail_from(0, {why.code, why.message + "; nothing was written", 0, why.facts});
 }
 
 // --- the lease ------------------------------------------------------------------------------------------------------------

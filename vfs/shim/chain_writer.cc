@@ -84,7 +84,8 @@ base::Status ChainWriter::wait_for_oldest() {
       [this] { return !may_go_on(); });
   if (answer && *answer) return base::ok();
   if (answer)
-    return base::make_error(answer->error().code, "database " + connection_.name + ": " + answer->error().message);
+    return base::Error{answer->error().code, "database " + connection_.name + ": " + answer->error().message, 0,
+                       answer->error().facts};
   HQL_TRY(may_go_on());
   return base::make_error(base::Code::kTimeout, "database " + connection_.name +
                                                     ": no answer about a part of the transaction; it was not applied");

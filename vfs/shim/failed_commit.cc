@@ -51,8 +51,8 @@ int keep_open(ShimConnection& connection, const base::Error& cause) {
     writer->capture.release_hold();
     writer->lock.release();
   }
-  const base::Error told = base::make_error(
-      cause.code, cause.message + ". This transaction can no longer commit: send ROLLBACK, and run all of it again");
+  base::Error told = cause;
+  told.message += ". This transaction can no longer commit: send ROLLBACK, and run all of it again";
   return note(&connection, told, SQLITE_BUSY);
 }
 

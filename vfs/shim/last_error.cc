@@ -4,9 +4,9 @@
 #include <atomic>
 #include <utility>
 
-#include "base/error_text.h"
 #include "base/log.h"
 #include "base/sqlite.h"
+#include "base/text/error_text.h"
 #include "vfs/shim.h"
 #include "vfs/shim/shim_connection.h"
 

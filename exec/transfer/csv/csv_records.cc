@@ -1,6 +1,6 @@
 // See csv_records.h. libcsv does not tell its callback whether a field was quoted, and its strict mode refuses a quote inside a plain field
-// (5" disk). So each quote goes to it alone, and its state is read afterwards. So does each line end: lines are counted in the text itself,
-// because libcsv drops spaces without a callback.
+// (5" disk). So each quote goes to it alone, and this file notes whether it begins a field. Each line end goes alone too: lines are
+// counted in the text itself, because libcsv drops spaces without a callback.
 #include "exec/transfer/csv/csv_records.h"
 
 #include <algorithm>
@@ -8,6 +8,7 @@
 
 #include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/report.h"
+#include "exec/transfer/row_memory.h"
 #include "vfs/boundary.h"
 
 namespace exec::transfer {
@@ -42,7 +43,8 @@ std::size_t named_width(const std::vector<std::string>& names) {
   return width;
 }
 
-CsvRecords::CsvRecords(const CsvDialect& dialect, Take take) : take_(std::move(take)), skip_(dialect.skip) {
+CsvRecords::CsvRecords(const CsvDialect& dialect, Take take)
+    : take_(std::move(take)), dialect_(dialect), skip_(dialect.skip) {
   csv_init(&parser_, kStrict);
   csv_set_delim(&parser_, static_cast<unsigned char>(dialect.separator));
   if (!dialect.trims) csv_set_space_func(&parser_, [](unsigned char) { return 0; });
@@ -81,6 +83,7 @@ base::Status CsvRecords::end_record() {
   for (std::size_t i = 0, begin = 0; i < ends_.size(); begin = ends_[i++])
     record_.fields[i].text = std::string_view(texts_).substr(begin, ends_[i] - begin);
   HQL_TRY(take_(record_));
+  size_ = 0;
   texts_.clear();
   ends_.clear();
   record_.fields.clear();
@@ -96,8 +99,10 @@ void CsvRecords::skip_lines(std::string_view& text) {
 }
 
 void CsvRecords::parse(std::string_view text, unsigned char options) {
+  // Quotes and separators are not kept, so the buffers may hold less than was added.
+  size_ = std::min(size_, texts_.size() + csv_get_buffer_size(&parser_)) + text.size();
   csv_set_opts(&parser_, options);
-  csv_set_blk_size(&parser_, std::min(parser_.entry_size + text.size(), kGrowth));
+  csv_set_blk_size(&parser_, std::min(csv_get_buffer_size(&parser_) + text.size(), kGrowth));
   if (!status_ || csv_parse(&parser_, text.data(), text.size(), on_field, on_end, this) == text.size() || !status_)
     return;
   has_no_memory_ = has_no_memory_ || csv_error(&parser_) != CSV_EPARSE;
@@ -107,6 +112,9 @@ void CsvRecords::parse(std::string_view text, unsigned char options) {
 }
 
 base::Status CsvRecords::add(std::string_view text) {
+  const auto is_trimmed = [this](char each) {
+    return dialect_.trims && (each == ' ' || each == '\t') && each != dialect_.separator;
+  };
   skip_lines(text);
   while (!text.empty() && status_) {
     const char letter = text.front();
@@ -118,16 +126,16 @@ base::Status CsvRecords::add(std::string_view text) {
                                                      }));
     text.remove_prefix(piece.size());
     if (letter == '"') {
-      parse(piece, parser_.quoted != 0 ? kStrict : CSV_REPALL_NL);
-      is_quoted_ = parser_.quoted != 0;
-    } else if (letter != '\n' || ends_line || parser_.quoted != 0) {  // the LF of CR LF ends no further record
+      parse(piece, is_quoted_ ? kStrict : CSV_REPALL_NL);
+      is_quoted_ = is_quoted_ || (dialect_.quoting && !has_begun_);
+    } else if (letter != '\n' || ends_line || is_quoted_) {  // the LF of CR LF ends no further record
       parse(piece, kStrict);
     }
+    if (const auto last = std::find_if_not(piece.rbegin(), piece.rend(), is_trimmed); last != piece.rend())
+      has_begun_ = *last != dialect_.separator && *last != '\r' && *last != '\n';
   }
-  if (has_no_memory_) return base::make_error(base::Code::kTooLarge, "there is no memory for a row of the file");
-  if (status_ && size() > kPieceMax)
-    return at_line(record_.line,
-                   base::make_error(base::Code::kTooLarge, "a row is longer than 256 MiB, or a quote is not closed"));
+  if (has_no_memory_) return out_of_memory(record_.line);
+  if (status_ && size() > piece_size_max()) return too_long(record_.line, "a row", "a quote is not closed");
   return status_;
 }
 

@@ -53,7 +53,7 @@ class CsvRecords {
   base::Status add(std::string_view text);
   base::Status end();
   // Of the record that is not whole yet, in bytes.
-  [[nodiscard]] std::size_t size() const { return texts_.size() + parser_.entry_pos; }
+  [[nodiscard]] std::size_t size() const { return size_; }
 
  private:
   static void on_field(void* text, std::size_t size, void* self) noexcept;
@@ -64,12 +64,15 @@ class CsvRecords {
   void parse(std::string_view text, unsigned char options);
 
   const Take take_;
+  const CsvDialect dialect_;
   csv_parser parser_{};
+  std::size_t size_ = 0;
   base::Status status_;
   bool has_no_memory_ = false;
   std::uint64_t skip_;
   base::LineCounter lines_;
   bool is_quoted_ = false;  // the field at hand
+  bool has_begun_ = false;  // that field, if it is not quoted
   std::string texts_;       // of the fields so far
   std::vector<std::size_t> ends_;
   CsvRecord record_;

@@ -2,6 +2,7 @@
 #include "exec/transfer/json/json_objects.h"
 
 #include "exec/transfer/report.h"
+#include "exec/transfer/row_memory.h"
 
 namespace exec::transfer {
 namespace {
@@ -20,12 +21,10 @@ base::Status JsonObjects::add(std::string_view text) {
       taken = in_string(text);
     else
       HQL_TRY(depth_ == 0 ? between_objects(text.front()) : in_object(text.front()));
-    size_ = depth_ == 0 ? 0 : size_ + taken;
+    if (!after_space_) size_ = depth_ == 0 ? 0 : size_ + taken;  // white space is not kept
     text.remove_prefix(taken);
   }
-  if (size_ <= kPieceMax) return {};
-  return at_line(object_.line,
-                 base::make_error(base::Code::kTooLarge, "an object is longer than 256 MiB, or is not closed"));
+  return size_ <= piece_size_max() ? base::ok() : too_long(object_.line, "an object", "is not closed");
 }
 
 base::Status JsonObjects::between_objects(char letter) {

@@ -1,12 +1,12 @@
 // The rows of a JSON file; see row_readers.h.
 #include <algorithm>
 #include <array>
-#include <cstdlib>
 #include <deque>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/error_facts.h"
 #include "base/text/base64.h"
 #include "base/text/json_scan.h"
 #include "exec/transfer/csv/csv_text.h"
@@ -56,15 +56,12 @@ class Nested final : public base::JsonHandler {
 
 // The parser counts bytes of a text that has lost its white space. So the error shows the place instead.
 base::Status scan(std::string_view text, base::JsonHandler& handler) {
-  constexpr std::string_view kAt = ", at byte ";
   constexpr std::size_t kBefore = 30;
   base::Status parsed = base::scan_json(text, "in the object that begins here", handler);
-  const std::size_t at = parsed ? std::string::npos : parsed.error().message.find(kAt);
-  if (at == std::string::npos) return parsed;
-  const std::string& message = parsed.error().message;
-  const std::size_t place = std::min<std::size_t>(std::strtoull(&message[at + kAt.size()], nullptr, 10), text.size());
-  return base::make_error(base::Code::kArgument,
-                          message.substr(0, at) + ", near " + cited(text.substr(place - std::min(place, kBefore))));
+  const std::size_t place = parsed ? 0 : std::min(base::facts_of(parsed.error()).byte, text.size());
+  if (place == 0) return parsed;
+  const std::string near = cited(text.substr(place - std::min(place, kBefore)));
+  return base::make_error(base::Code::kArgument, "invalid JSON in the object that begins here, near " + near);
 }
 
 class JsonRow final : public base::JsonHandler {
@@ -74,7 +71,6 @@ class JsonRow final : public base::JsonHandler {
   // Valid until the next one.
   base::Result<const Row*> read(const JsonObject& object) {
     object_ = &object;
-    rest_ = object.text;
     nested_ = 0;
     ++number_;
     row_.columns.clear();
@@ -125,25 +121,12 @@ class JsonRow final : public base::JsonHandler {
  private:
   // A TEXT column gets a number as it was written.
   bool add_number(const Cell& cell) {
-    const std::string_view written = next_number();
     if (kind() == Kind::kText) return add({.type = SQLITE_TEXT, .text = written});
     if (cell.type == SQLITE_FLOAT && written.find_first_of(".eE") == std::string_view::npos && written != "-0")
       warn("an integer beyond 64 bits became a REAL, and lost digits");
     else if (cell.type == SQLITE_FLOAT && (has_too_many_digits(written) || is_out_of_range(written, cell.real)))
       note(Conversion::kRounded, written, cell);
     return add(cell);
-  }
-
-  // The parser has accepted the text up to its end.
-  std::string_view next_number() {
-    for (bool in_string = false; !rest_.empty(); rest_.remove_prefix(in_string && rest_.front() == '\\' ? 2 : 1)) {
-      const char letter = rest_.front();
-      if (!in_string && (letter == '-' || (letter >= '0' && letter <= '9'))) break;
-      in_string = in_string != (letter == '"');
-    }
-    const std::string_view number = rest_.substr(0, rest_.find_first_not_of("0123456789+-.eE"));
-    rest_.remove_prefix(number.size());
-    return number;
   }
 
   base::Status begin_member(const std::string& name) {
@@ -183,15 +166,16 @@ class JsonRow final : public base::JsonHandler {
       if (text.starts_with(R"({"0":)") && number_ == 1)
         warn("this looks like columns from pandas, and is stored as one row; write orient=\"records\"");
       note(Conversion::kNested, text, {});
-      add(SQLITE_TEXT, text);
+      add({.type = SQLITE_TEXT, .text = text});
       return {};
     }
     std::string bytes;
     base::Bytes decoded;
-    if (nested.first_key == "$hex" ? !blob_in("x'" + nested.first_text + "'", bytes)
+    if (nested.first_key == "$hex" ? !blob_in(nested.first_text.insert(0, "x'").append("'"), bytes)
                                    : !base::decode_base64(nested.first_text, decoded))
       return base::make_error(base::Code::kArgument, cited(text) + " is no blob: expected {\"$blob\":\"<base64>\"}");
-    add(nested.first_key == "$text" ? SQLITE_TEXT : SQLITE_BLOB, bytes.append(base::text_of(decoded)));
+    std::string().swap(nested.first_text);  // piece_size_max() leaves no room for a fourth copy
+    add(nested.first_key == "$text" ? SQLITE_TEXT : SQLITE_BLOB, std::move(bytes.append(base::text_of(decoded))));
     return {};
   }
 
@@ -200,9 +184,9 @@ class JsonRow final : public base::JsonHandler {
     const std::string& key = source_.options.key;
     return key + (key.empty() ? "" : ".") + last_names_[row_.columns.size() - 1].first;
   }
-  void note(Conversion conversion, std::string_view written, const Cell& cell) const {
+  void note(Conversion conversion, std::string_view text, const Cell& cell) const {
     if (!ignores_)
-      source_.report.conversions.add(conversion, {source_.table, row_.columns.back(), row_.line}, written, cell);
+      source_.report.conversions.add(conversion, {source_.table, row_.columns.back(), row_.line}, text, cell);
   }
   void warn(std::string_view text) const {
     if (!ignores_) source_.report.warnings.add(text, row_.line);
@@ -216,7 +200,6 @@ class JsonRow final : public base::JsonHandler {
   const RowSource& source_;
   IgnoredColumns ignored_;
   const JsonObject* object_ = nullptr;
-  std::string_view rest_;     // of its text, behind the last number
   std::size_t nested_ = 0;    // of its members so far
   std::uint64_t number_ = 0;  // of the row
   Row row_;

@@ -55,9 +55,10 @@ class Script {
       report_.warnings.add("the last statement has no semicolon; check that the file is not cut off", line_);
     if (ran) return {};
     base::Error error = ran.error();
-    if (error.message.ends_with(" already exists")) error.message += "; drop it first, or import into another database";
+    if (error.message.ends_with(" already exists"))  // tidy: allow(message) SQLite has no code for it
+      error.message += "; drop it first, or import into another database";
     if (error.code == base::Code::kSql && !statement.has_semicolon &&
-        (transaction_.is_open() || error.message == "incomplete input"))
+        (transaction_.is_open() || error.message == "incomplete input"))  // tidy: allow(message) nor for this
       error =
           refused("the file ends inside a statement: it is cut off, or a quote is not closed (" + error.message + ")");
     return at_line(line_, std::move(error));

@@ -7,6 +7,7 @@
 
 #include "exec/sandbox/sql_outline.h"
 #include "exec/transfer/report.h"
+#include "exec/transfer/row_memory.h"
 
 namespace exec::transfer {
 namespace {
@@ -24,7 +25,7 @@ base::Status read_statements(base::TextReader& text, const Supervisor& superviso
   std::uint64_t line = 1;
   for (bool more = true; more;) {
     // Twice as much as was not enough: a long statement is scanned only a few times.
-    for (const std::size_t wanted = std::min(2 * buffer.size(), kPieceMax); more && buffer.size() <= wanted;) {
+    for (const std::size_t wanted = std::min(2 * buffer.size(), piece_size_max()); more && buffer.size() <= wanted;) {
       HQL_ASSIGN(has_read, text.read(buffer));
       more = has_read;
     }
@@ -49,9 +50,7 @@ base::Status read_statements(base::TextReader& text, const Supervisor& superviso
       line += base::lines_in(sql);
     }
     buffer.erase(0, buffer.size() - rest.size());
-    if (buffer.size() > kPieceMax)
-      return at_line(line, base::make_error(base::Code::kTooLarge,
-                                            "a statement is longer than 256 MiB, or a quote is not closed"));
+    if (buffer.size() > piece_size_max()) return too_long(line, "a statement", "a quote is not closed");
   }
   return {};
 }

@@ -16,7 +16,7 @@ struct ScriptStatement {
   bool has_semicolon;  // only the last one may lack it
 };
 
-// Calls `take` for each. Its error, or the reader's, ends the reading. kTooLarge: a statement is longer than kPieceMax.
+// Calls `take` for each. Its error, or the reader's, ends the reading. kTooLarge: a statement is longer than piece_size_max().
 base::Status read_statements(base::TextReader& text, const Supervisor& supervisor,
                              const std::function<base::Status(const ScriptStatement&)>& take);
 

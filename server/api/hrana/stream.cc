@@ -291,8 +291,9 @@ base::Status Stream::take_turn(std::string_view sql, const Answer& client, const
   const bool is_busy = error.code == base::Code::kSql && (error.sqlite_code & 0xff) == SQLITE_BUSY;
   // SQLite has only "database is locked" for it. The holder of the lock may follow.
   const std::string_view locked = sqlite3_errstr(SQLITE_BUSY);
+  const bool says_locked = error.message.starts_with(locked);  // tidy: allow(message) SQLite's text
   if (is_busy)
-    error.message.insert(error.message.starts_with(locked) ? locked.size() : error.message.size(),
+    error.message.insert(says_locked ? locked.size() : error.message.size(),
                          ": another transaction writes; nothing of this one was applied, run it again");
   // A ROLLBACK or BEGIN that has failed does not end the aborted transaction.
   if (was_aborted && in_transaction()) sqlite3_exec(connection_->db(), "ROLLBACK", nullptr, nullptr, nullptr);

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include "base/error_facts.h"
 #include "base/text/utc_time.h"
 #include "server/backup/restore/hiqlite_source.h"
 #include "server/backup/store/succession.h"
@@ -38,7 +39,7 @@ class Planner {
     if (backup == nullptr)
       return base::make_error(Code::kNotFound, "there is no backup \"" + wish_.id + "\" in " + place_ +
                                                    "; hiqlite backup --list shows them");
-    if (!is_complete(*backup)) return base::make_error(Code::kCorrupt, backup->defect + "; restore another backup");
+    if (!is_complete(*backup)) return base::advised_error(Code::kCorrupt, backup->defect, "restore another backup");
     return RestorePlan{*backup, {}, {}, {}};
   }
 
@@ -54,9 +55,9 @@ class Planner {
       if (passed_over == nullptr) best = &each;
     }
     if (best == nullptr && passed_over != nullptr)
-      return base::make_error(Code::kCorrupt, passed_over->defect +
-                                                  "; no earlier backup is complete; try another place with --from, or "
-                                                  "restore the other databases one by one with --db");
+      return base::advised_error(Code::kCorrupt, passed_over->defect,
+                                 "no earlier backup is complete; try another place with --from, or "
+                                 "restore the other databases one by one with --db");
     if (best == nullptr) return no_backup(history);
     RestorePlan plan{*best, chain_of(history.log, best->index()), std::move(notes_), {}};
     if (passed_over != nullptr && plan.last() < passed_over->index())
@@ -102,9 +103,9 @@ class Planner {
   }
 
   static base::Error later_one_is_damaged(const std::string& why, const StoredBackup& best) {
-    return base::make_error(
-        Code::kCorrupt,
-        why + "; that backup may be the one you want; to restore the one before it: --id " + best.manifest.id);
+    return base::advised_error(
+        Code::kCorrupt, why,
+        "that backup may be the one you want; to restore the one before it: --id " + best.manifest.id);
   }
 
   [[nodiscard]] base::Error no_backup(const History& history) const {

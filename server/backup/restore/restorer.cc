@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "base/error_facts.h"
 #include "base/text/utc_time.h"
 #include "cache/saved.h"
 #include "server/backup/log/entries.h"
@@ -211,7 +212,7 @@ Result<Restored> restore(base::Env& env, Store& store, const Keys& keys, const s
   for (int number = 1;; ++number) {
     HQL_ASSIGN(inventory, catalog.list());
     const auto plan = plan_restore(catalog, inventory, wish);
-    if (!plan && !damage.empty() && !plan.error().message.starts_with(damage.back()))
+    if (!plan && !damage.empty() && base::facts_of(plan.error()).cause != damage.back())
       return base::make_error(Code::kCorrupt, damage.front() + "; " + plan.error().message);
     if (!plan) return plan.error();
     Attempt attempt(env, catalog, folder, wish, hooks, *plan);

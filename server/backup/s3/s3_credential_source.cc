@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/error_facts.h"
 #include "base/file_names.h"
 #include "base/text/ascii.h"
 #include "base/text/json.h"
@@ -33,12 +34,14 @@ std::optional<Credentials> usable(Credentials found, const std::string& expirati
   return found;
 }
 
-Result<CredentialSource> fixed_source(const Credentials& given, const std::string& name) {
-  if (given.key.empty() || given.secret.empty()) return misconfigured(name + " are needed together; set both");
+// `key` and `secret`: the names of the two settings.
+Result<CredentialSource> fixed_source(const Credentials& given, const std::string& key, const std::string& secret) {
+  const auto wrong = [&](const char* why) { return base::key_error(base::Code::kConfig, key, " and " + secret + why); };
+  if (given.key.empty() || given.secret.empty()) return wrong(" are needed together; set both");
   if (!usable(given, ""))
-    return misconfigured(name + ": the key or its session token holds a control character, such as a line break");
+    return wrong(": the key or its session token holds a control character, such as a line break");
   CredentialSource source;
-  source.name = name;
+  source.name = key + " and " + secret;
   source.fixed = given;
   return source;
 }
@@ -140,11 +143,11 @@ std::string_view trimmed(std::string_view text) {
 Result<CredentialSource> find_credential_source(const S3Place& place, const Surroundings& surroundings) {
   const auto& variable = surroundings.variable;
   if (!place.key.empty() || !place.secret.empty() || !place.session_token.empty())
-    return fixed_source({place.key, place.secret, place.session_token}, "s3_key and s3_secret");
+    return fixed_source({place.key, place.secret, place.session_token}, "s3_key", "s3_secret");
   const Credentials given{variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY"),
                           variable("AWS_SESSION_TOKEN")};
   if (!given.key.empty() || !given.secret.empty())
-    return fixed_source(given, "AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY");
+    return fixed_source(given, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY");
   if (!variable("AWS_WEB_IDENTITY_TOKEN_FILE").empty()) return web_identity_source(place, surroundings);
   auto file = file_source(surroundings);
   if (file) return file;
@@ -154,8 +157,9 @@ Result<CredentialSource> find_credential_source(const S3Place& place, const Surr
            .empty())
     return container_source(surroundings);
   if (file.error().code == base::Code::kConfig) return file;
-  return misconfigured(
-      "s3_url: there are no credentials; set s3_key and s3_secret, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
+  return base::key_error(
+      base::Code::kConfig, "s3_url",
+      ": there are no credentials; set s3_key and s3_secret, or AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or "
       "AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN, or write the profile \"default\" in ~/.aws/credentials "
       "(AWS_SHARED_CREDENTIALS_FILE, AWS_PROFILE), or set AWS_CONTAINER_CREDENTIALS_FULL_URI; the instance metadata "
       "of EC2 is not asked");

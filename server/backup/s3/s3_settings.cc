@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 
+#include "base/error_facts.h"
 #include "base/text/ascii.h"
 #include "base/text/percent.h"
 #include "server/backup/s3/s3_credential_source.h"
@@ -14,10 +15,12 @@ namespace {
 
 using base::Status;
 
-base::Error bad_setting(const std::string& text) { return base::make_error(base::Code::kConfig, text); }
+base::Error bad_setting(const std::string& key, const std::string& rest) {
+  return base::key_error(base::Code::kConfig, key, rest);
+}
 
 base::Error bad_setting(const std::string& key, const std::string& value, const std::string& why) {
-  return bad_setting(key + ": \"" + value + "\": " + why);
+  return bad_setting(key, ": \"" + value + "\": " + why);
 }
 
 // Whether `text` has only letters, digits and `signs`.
@@ -57,10 +60,10 @@ Status check_encryption(const S3Place& place) {
 
 base::Result<S3Endpoint> parse_endpoint(const std::string& url) {
   if (url.find('@') != std::string::npos)
-    return bad_setting("s3_url: give only the server; the credentials belong into s3_key and s3_secret");
+    return bad_setting("s3_url", ": give only the server; the credentials belong into s3_key and s3_secret");
   // Not quoted: the query of a presigned URL is a secret.
   if (url.find_first_of("?#") != std::string::npos)
-    return bad_setting("s3_url: remove the part from \"?\" or \"#\" on");
+    return bad_setting("s3_url", ": remove the part from \"?\" or \"#\" on");
   const std::size_t slashes = url.find("://");
   std::string rest = slashes == std::string::npos ? "" : url.substr(slashes + 3);
   while (rest.ends_with('/')) rest.pop_back();
@@ -77,8 +80,9 @@ base::Result<S3Endpoint> parse_endpoint(const std::string& url) {
 }
 
 Status check_place(const S3Place& place, const S3Endpoint& endpoint) {
-  if (place.bucket.empty()) return bad_setting("s3_bucket is needed besides s3_url");
-  if (!fits_header(place.bucket + place.region)) return bad_setting("s3_bucket or s3_region holds a control character");
+  if (place.bucket.empty()) return bad_setting("s3_bucket", " is needed besides s3_url");
+  if (!fits_header(place.bucket + place.region))
+    return bad_setting("s3_bucket", " or s3_region holds a control character");
   // With the URL of the bucket, the server would store each object one folder deeper, where no listing finds it.
   if (endpoint.path.ends_with("/" + place.bucket))
     return bad_setting("s3_url", place.url, "remove the bucket from the path; s3_bucket names it");

@@ -6,11 +6,12 @@ import gzip
 import io
 import json
 import os
+import subprocess
 import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import SANITIZED, STEADY, Cluster, scaled, scenes, wait_until  # noqa: E402
+from harness import PATIENCE, SANITIZED, STEADY, Cluster, host_environment, scaled, scenes, wait_until  # noqa: E402
 from harness.awkward import connect, shell  # noqa: E402
 from harness.files import Files  # noqa: E402
 from harness.large import Memory  # noqa: E402
@@ -53,8 +54,8 @@ def saved_forms():
 
 
 class Node(Files):
-    def __init__(self, workspace, settings=""):
-        self.cluster = Cluster(workspace, 1, settings).start().wait_healthy()
+    def __init__(self, workspace, settings="", **how):
+        self.cluster = Cluster(workspace, 1, settings).start(**how).wait_healthy()
         super().__init__(workspace, self.cluster)
 
     def rows(self, sql="SELECT * FROM item", db="hiqlite.db"):
@@ -245,6 +246,42 @@ def mistakes_of_people(workspace):
     node.cluster.stop()
 
 
+def failed_import_creates_no_database(workspace):
+    """Whatever words its error has. A script that needs the node cannot be tried first, and is still imported."""
+    node = Node(workspace)
+    for script, words in [("INSERT INTO hql_x VALUES (1);", "no such table: hql_x"), ("SELECT hql_stop();", "connection of your own"),
+                          ("CREATE TABLE hql_x(a UNIQUE); INSERT INTO hql_x VALUES (1), (1);", "hql_x.a"), ("SELECT hql_x();", "no such function")]:
+        said = node.refusal("import", script, db="absent", format="sql")
+        assert words in said and said.count("nothing was changed") == 1 and node.databases() == [], (said, node.databases())
+    assert node.refusal("import", "SAVEPOINT a;" * 1001, 413, db="absent", format="sql").count("nothing was changed") == 1
+    assert "line 3" in node.refusal("import", "a,b\n1,2\n3\n", table="hql_x", db="absent")
+    node.command("import", "-", "--db", "absent", given=b"INSERT INTO hql_x VALUES (1);", code=1)
+    assert node.databases() == []
+    node.put("CREATE TABLE hql_x(a); SELECT hql_counter_add('n'); INSERT INTO hql_x VALUES (7);", db="effects")
+    assert node.rows("SELECT a FROM hql_x", db="effects") == [(7,)]
+
+
+def rows_beyond_the_memory_limit(workspace):
+    limit = ("prlimit", f"--data={224 << 20}")
+    node = Node(workspace, STEADY, before=limit, MALLOC_MMAP_THRESHOLD_="131072")  # freed buffers do not count for the limit
+    mebibyte = gzip.compress(b"x" * 2**20)
+    for kind, begin, end, fitting_mib in [("json", b'[{"a":"', b'"}]', 24), ("csv", b"a\n", b"\n", 24),
+                                          ("sql", b"CREATE TABLE t(a); INSERT INTO t VALUES ('", b"');", 6)]:
+        options = {"db": kind} if kind == "sql" else {"db": kind, "table": "t"}
+        huge, large, fitting = (gzip.compress(begin) + mebibyte * mib + gzip.compress(end) for mib in (70, 50, fitting_mib))
+        for content in (huge, large):
+            said = node.refusal("import", content, 413, **options)
+            assert all(words in said for words in ("HQL_TOO_LARGE", "224 MiB of memory: raise", "nothing was changed")), (kind, said)
+            assert content is large or "longer than 61 MiB" in said, (kind, said)
+        done = subprocess.run([*limit, node.server.program, "import", "-c", node.server.config, node.path(huge), "--format", kind],
+                              capture_output=True, env=host_environment(), timeout=4 * PATIENCE, check=False)
+        assert done.returncode == 1 and b"HQL_TOO_LARGE" in done.stderr and b"224 MiB of memory" in done.stderr, done
+        node.put(fitting, **options)
+        assert node.rows("SELECT length(a) FROM t", db=kind) == [(fitting_mib << 20,)]
+    spaced = gzip.compress(b'{"a":') + gzip.compress(b" " * 2**20) * 70 + gzip.compress(b"1}")
+    assert node.put(spaced, table="t", db="json")["rows"] == 1
+
+
 def tables_of_a_file(workspace):
     node = Node(workspace, "api_load_replaces = true\n")
     path = node.path()
@@ -374,8 +411,8 @@ def leader_dies_meanwhile(workspace):
     cluster.stop()
 
 
-SCENES = scenes(previews_and_warnings, children_survive, mistakes_of_people, tables_of_a_file, only_who_may,
+SCENES = scenes(previews_and_warnings, children_survive, mistakes_of_people, tables_of_a_file, only_who_may, failed_import_creates_no_database,
                 slow=(rows_as_saved, ambiguous_and_broken_rows, scripts_as_saved, large_files_under_load, commit_longer_than_its_timeout,
-                      leader_dies_meanwhile),
+                      leader_dies_meanwhile, rows_beyond_the_memory_limit),
                 memory=(rows_as_saved, ambiguous_and_broken_rows, previews_and_warnings, scripts_as_saved, children_survive, mistakes_of_people,
                         tables_of_a_file, only_who_may))

@@ -1,9 +1,14 @@
-// See cgroup.h.
-#include "cli/serve/cgroup.h"
+// See memory_limit.h.
+#include "base/os/memory_limit.h"
+
+#include <sys/resource.h>
+#include <sys/sysinfo.h>
 
 #include <algorithm>
+#include <cstdio>
+#include <fstream>
 
-namespace cli {
+namespace base {
 namespace {
 
 std::string limit_file_v1(std::string_view path) {
@@ -16,6 +21,16 @@ std::string_view cut_field(std::string_view& text, char separator) {
   const std::string_view field = text.substr(0, text.find(separator));
   text.remove_prefix(std::min(field.size() + 1, text.size()));
   return field;
+}
+
+// Of a cgroup. 0: none.
+std::int64_t limit_in(const char* path) {
+  long long limit = 0;
+  if (std::FILE* const file = std::fopen(path, "re")) {
+    if (std::fscanf(file, "%lld", &limit) != 1) limit = 0;  // "max"
+    std::fclose(file);
+  }
+  return limit;
 }
 
 }  // namespace
@@ -36,4 +51,24 @@ std::set<std::string> memory_limit_files(std::string_view membership) {
   return files;
 }
 
-}  // namespace cli
+std::int64_t limit_of_addresses() {
+  rlim_t limit = INT64_MAX;
+  for (const auto kind : {RLIMIT_AS, RLIMIT_DATA})
+    if (rlimit space{}; ::getrlimit(kind, &space) == 0) limit = std::min(limit, space.rlim_cur);
+  return static_cast<std::int64_t>(limit);
+}
+
+std::int64_t memory_of_process(Swap swap) {
+  std::int64_t memory = limit_of_addresses();
+  if (struct sysinfo machine{}; ::sysinfo(&machine) == 0) {
+    const std::uint64_t units = std::uint64_t{machine.totalram} + (swap == Swap::kCounted ? machine.totalswap : 0);
+    memory = std::min(memory, static_cast<std::int64_t>(units * machine.mem_unit));
+  }
+  std::string membership;
+  std::getline(std::ifstream("/proc/self/cgroup"), membership, '\0');
+  for (const std::string& path : memory_limit_files(membership))
+    if (const std::int64_t limit = limit_in(path.c_str()); limit > 0) memory = std::min(memory, limit);
+  return memory;
+}
+
+}  // namespace base
