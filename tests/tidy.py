@@ -22,7 +22,7 @@ FILES_MAX = 40  # source files directly in one folder
 
 # The layers, lowest first (ARCHITECTURE 3). A folder includes only from itself and from lower rows. A folder below one that stands here
 # belongs to it, unless it stands here too. bench/ and tests/ may include everything.
-ROWS = [["base"], ["raft", "wal", "pages", "cache", "kv", "net"], ["vfs"], ["node"], ["exec"], ["client", "server/backup"],
+ROWS = [["base"], ["raft", "wal", "pages", "cache", "kv", "net"], ["vfs"], ["node"], ["exec"], ["client"], ["server/backup"],
         ["server/http", "server/changes", "server/sql"], ["server/api"], ["server"], ["ext"], ["cli"]]
 LAYERS = {folder: [lower for below in ROWS[:number] for lower in below] for number, row in enumerate(ROWS) for folder in row}
 LAYERS["vfs"] = ["base", "pages"]  # it knows no consensus

@@ -267,8 +267,8 @@ def node_dies_at_fault_points(workspace, **builds):
 
 
 def has_timeout(cell):
-    """Whether the entry point has a setting that limits this operation. A URI and `hiqlite migrate` limit the wait for the write lock."""
-    return cell.entry not in (*WITH_FILES, "shell", "command")
+    """Whether a setting limits this wait for a quorum. That of a URI, a libSQL stream or `hiqlite migrate` is for the write lock."""
+    return cell.name == "INSERT" if cell.entry == "hrana" else cell.entry not in (*WITH_FILES, "shell", "command")
 
 
 def timed_out(cell):
