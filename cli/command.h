@@ -2,6 +2,7 @@
 // --help` lists them), options, and requests to a running node.
 #pragma once
 
+#include <csignal>
 #include <cstdint>
 #include <map>
 #include <optional>
@@ -86,6 +87,10 @@ void warn_of_embedded_node(const Parsed& parsed, const node::Config& config);
 // Sends requests to the owner of the data directory. Each has `timeout_ms`.
 inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
 rpc::AskNode asker(const node::Config& config, long timeout_ms);
+// Sets the soft limit, which is for old programs that use select(), to `wanted` or the lower hard limit (serve.cc).
+void allow_descriptors(std::uint64_t wanted);
+// For sigwait() and pthread_sigmask().
+sigset_t signal_set(std::initializer_list<int> signals);
 // A file for SQLite, to be read only (shell.cc).
 std::string read_only_uri(const std::string& path);
 // Runs SQL that is about the node, and returns the JSON of its answer (exec_here.cc).

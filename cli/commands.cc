@@ -340,4 +340,11 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
   return *all;
 }
 
+sigset_t signal_set(std::initializer_list<int> signals) {
+  sigset_t set;
+  sigemptyset(&set);
+  for (const int each : signals) sigaddset(&set, each);
+  return set;
+}
+
 }  // namespace cli

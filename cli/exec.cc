@@ -51,7 +51,7 @@ std::optional<exec::Value> quoted_text_of(const std::string& word) {
 // column gets what was typed, and a numeric column converts them.
 exec::Value parameter_of(const std::string& word) {
   if (::strcasecmp(word.c_str(), "null") == 0) return std::monostate{};
-  if (auto blob = base::blob_of_literal(word)) return *std::move(blob);
+  if (exec::Blob blob; base::decode_blob_literal(word, blob.bytes)) return blob;
   if (auto text = quoted_text_of(word)) return *std::move(text);
   const std::int64_t integer = std::strtoll(word.c_str(), nullptr, 10);
   if (std::to_string(integer) == word) return integer;
@@ -117,13 +117,8 @@ class RowPrinter final : public base::JsonHandler {
   // In csv mode SQLite's shell quotes every text that has other characters than plain letters, digits and signs.
   void append(std::string& line, const std::string& text, bool null) const {
     const auto plain = [](char c) { return c > ' ' && c < 0x7f && c != '"' && c != '\'' && c != ','; };
-    if (!csv_ || null || (!text.empty() && std::all_of(text.begin(), text.end(), plain))) {
-      line += text;
-    } else {
-      line += '"';
-      for (const char c : text) line += c == '"' ? std::string("\"\"") : std::string(1, c);
-      line += '"';
-    }
+    const bool is_bare = !csv_ || null || (!text.empty() && std::all_of(text.begin(), text.end(), plain));
+    is_bare ? line.append(text) : line.append(exec::quoted_name(text));  // CSV quotes as SQL does
     line += csv_ ? ',' : '|';
   }
 
@@ -180,10 +175,9 @@ base::Result<exec::Answer> vacuum(const node::Config& config, const std::string&
   HQL_TRY(forward(config, database, exec::vacuum_probe(), timeout_ms));
   HQL_ASSIGN(host, open_host());
   HQL_TRY(ask_sql(host.get(), "SELECT hql_remote('unix:' || ?1)", config.data_dir));
-  const auto db = exec::open_connection(exec::uri_of(database, {}) + "&timeout_ms=" + std::to_string(timeout_ms),
-                                        SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI);
-  if (!db) return db.error();
-  if (sqlite3_exec(db->get(), "VACUUM", nullptr, nullptr, nullptr) != SQLITE_OK) return base::sqlite_error(db->get());
+  HQL_ASSIGN(db, exec::open_connection(exec::uri_of(database, {}) + "&timeout_ms=" + std::to_string(timeout_ms),
+                                       SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI));
+  if (sqlite3_exec(db.get(), "VACUUM", nullptr, nullptr, nullptr) != SQLITE_OK) return base::sqlite_error(db.get());
   return exec::Answer{.json = "[]"};
 }
 

@@ -11,17 +11,11 @@
 #include "base/text/percent.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "exec/connection.h"
 #include "ext/preload/settings.h"
 
 namespace cli {
 namespace {
-
-// A text as an SQL literal in single quotes.
-std::string quoted(const std::string& text) {
-  std::string out = "'";
-  for (const char c : text) out += c == '\'' ? std::string("''") : std::string(1, c);
-  return out + "'";
-}
 
 // An argument for a dot command of the shell, which handles backslashes in double quotes as C does.
 std::string dot_quoted(const std::string& text) {
@@ -74,7 +68,7 @@ int run_shell(const Parsed& parsed) {
                                        "; create it with `hiqlite exec --db " + name + " \"CREATE TABLE ...\"`"));
   std::vector<std::string> words = {"sqlite3"};
   const auto type = [&words](const std::string& line) { words.insert(words.end(), {"-cmd", line}); };
-  const std::string address = quoted("unix:" + data_dir);
+  const std::string address = exec::quoted_text("unix:" + data_dir);
   const bool writes = *is_writable;
   type(".load " + dot_quoted(extension_path()));
   type(".output /dev/null");

@@ -2,10 +2,12 @@
 #include "exec/application_code.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include "base/text/ascii.h"
 #include "base/text/sql_token.h"
+#include "exec/connection.h"
 
 namespace exec {
 namespace {
@@ -29,12 +31,6 @@ std::string missing_function(std::string_view error) {
   if (!error.starts_with("unknown function: ") && !error.starts_with("no such function: ")) return "";
   if (error.ends_with("()")) error.remove_suffix(2);
   return base::lower_case(std::string(error.substr(error.find(": ") + 2)));
-}
-
-// After an error fewer findings are explained.
-void visit_schema(sqlite3* db, const char* sql, const std::function<void(sqlite3_stmt*)>& visit) {
-  const base::Compiled statement = base::compile(db, sql);
-  while (statement && sqlite3_step(statement.get()) == SQLITE_ROW) visit(statement.get());
 }
 
 }  // namespace
@@ -72,16 +68,17 @@ bool ApplicationCode::is_used_in(std::string_view definition) const {
   return false;
 }
 
+// After an error fewer findings are explained.
 void ApplicationCode::read_schema() {
   using base::column_text;
   words_ = stubs_;
   // SQLite may be built without function_list. And a host may have replaced these for all connections, as ICU does.
   words_.insert({"collate", "like", "lower", "upper", "regexp"});
-  visit_schema(db_, "PRAGMA function_list", [this](sqlite3_stmt* row) {
+  std::ignore = for_rows(db_, "PRAGMA function_list", [this](sqlite3_stmt* row) {
     const bool is_built_in = sqlite3_column_int(row, 1) != 0;
     if (is_built_in) words_.insert(column_text(row, 0));
   });
-  visit_schema(db_, kIndexesSql, [this](sqlite3_stmt* row) {
+  std::ignore = for_rows(db_, kIndexesSql, [this](sqlite3_stmt* row) {
     const bool is_partial = sqlite3_column_int(row, 2) != 0;
     const bool is_primary_key = sqlite3_column_int(row, 3) != 0;
     const bool is_collated = sqlite3_column_int(row, 6) != 0;
@@ -91,7 +88,7 @@ void ApplicationCode::read_schema() {
     if (calls && is_partial) partial_indexes_.insert(column_text(row, 0));
     if (is_collated && is_primary_key) tables_.insert(column_text(row, 1));
   });
-  visit_schema(db_, kVirtualColumnsSql, [this](sqlite3_stmt* row) {
+  std::ignore = for_rows(db_, kVirtualColumnsSql, [this](sqlite3_stmt* row) {
     if (is_used_in(column_text(row, 1))) columns_.insert(column_text(row, 0));
   });
 }

@@ -48,24 +48,18 @@ Status copy(sqlite3* to, sqlite3* from, const std::string& what, int step_pages,
   return error;
 }
 
-Result<std::int64_t> pragma(sqlite3* db, const char* sql, const std::string& what) {
-  const base::Compiled statement = base::compile(db, sql);
-  if (!statement || sqlite3_step(statement.get()) != SQLITE_ROW) return last_error(db, what);
-  return std::int64_t{sqlite3_column_int64(statement.get(), 0)};
-}
-
 // Open connections cannot follow a change of the page size or of the encoding.
 Status has_same_form(sqlite3* to, sqlite3* from, const std::string& name) {
   // A number for each encoding: where the bits of one letter are. To name sqlite_master makes SQLite read the file first.
   constexpr char kEncoding[] = "SELECT instr(hex('a'), '61') + length(hex('a')), count(*) FROM sqlite_master";
-  HQL_ASSIGN(encoding, pragma(from, kEncoding, "the file"));
-  HQL_ASSIGN(own_encoding, pragma(to, kEncoding, name));
-  HQL_ASSIGN(own_pages, pragma(to, "PRAGMA page_count", name));
+  HQL_ASSIGN(encoding, number_of(from, kEncoding, "the file"));
+  HQL_ASSIGN(own_encoding, number_of(to, kEncoding, name));
+  HQL_ASSIGN(own_pages, number_of(to, "PRAGMA page_count", name));
   if (encoding != own_encoding && own_pages > 1)
     return base::make_error(Code::kArgument, "the file has another PRAGMA encoding than the database \"" + name +
                                                  "\"; nothing was changed; take a new name");
-  HQL_ASSIGN(size, pragma(from, "PRAGMA page_size", "the file"));
-  HQL_ASSIGN(own_size, pragma(to, "PRAGMA page_size", name));
+  HQL_ASSIGN(size, number_of(from, "PRAGMA page_size", "the file"));
+  HQL_ASSIGN(own_size, number_of(to, "PRAGMA page_size", name));
   if (size == own_size) return {};
   const std::string own = std::to_string(own_size);
   return base::make_error(Code::kArgument, "the file has pages of " + std::to_string(size) +
@@ -79,7 +73,7 @@ Status has_same_form(sqlite3* to, sqlite3* from, const std::string& name) {
 Status has_no_tables(const std::string& uri, const std::string& name) {
   HQL_ASSIGN(db, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI, "hiqlite"));
   sqlite3_busy_timeout(db.get(), kImportWaitMs);
-  HQL_ASSIGN(tables, pragma(db.get(), "SELECT count(*) FROM sqlite_master", name));
+  HQL_ASSIGN(tables, number_of(db.get(), "SELECT count(*) FROM sqlite_master", name));
   if (tables == 0) return {};
   return base::make_error(Code::kExists,
                           "hql_import(): the replicated database \"" + name +
@@ -96,8 +90,8 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
     return base::make_error(Code::kNotFound,
                             "hql_import(): \"" + path + "\" cannot be read; give the path of a SQLite file");
   HQL_ASSIGN(from, open_for_import(path, SQLITE_OPEN_READONLY, path));
-  HQL_ASSIGN(page_size, pragma(from.get(), "PRAGMA page_size", path));
-  HQL_ASSIGN(page_count, pragma(from.get(), "PRAGMA page_count", path));
+  HQL_ASSIGN(page_size, number_of(from.get(), "PRAGMA page_size", path));
+  HQL_ASSIGN(page_count, number_of(from.get(), "PRAGMA page_count", path));
   const std::string uri = uri_of(name, node) + "&hql_import=1&page_size=" + std::to_string(page_size);
   HQL_ASSIGN(to, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "hiqlite"));
   sqlite3_busy_timeout(to.get(), lock_wait_ms);
@@ -128,7 +122,7 @@ Result<std::int64_t> export_file(const std::string& name, const std::string& pat
   HQL_TRY(copy(to.get(), from.get(), "hql_export(): " + path, kPagesPerStep, may_go_on));
   if (sqlite3_exec(to.get(), "PRAGMA journal_mode=DELETE", nullptr, nullptr, nullptr) != SQLITE_OK)
     return last_error(to.get(), path);
-  HQL_ASSIGN(page_count, pragma(to.get(), "PRAGMA page_count", path));
+  HQL_ASSIGN(page_count, number_of(to.get(), "PRAGMA page_count", path));
   return page_count;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/text/base64.h"
 #include "base/text/json.h"
+#include "exec/rows.h"
 
 namespace exec {
 namespace {
@@ -65,20 +66,12 @@ void write_row(base::JsonWriter& out, sqlite3_stmt* statement) {
   for (int i = 0, count = sqlite3_column_count(statement); i < count; ++i) {
     const char* const name = sqlite3_column_name(statement, i);
     out.key(name != nullptr ? name : "");
-    const int type = sqlite3_column_type(statement, i);
-    if (type == SQLITE_INTEGER) {
-      out.number(sqlite3_column_int64(statement, i));
-    } else if (type == SQLITE_FLOAT) {
-      out.value(sqlite3_column_double(statement, i));
-    } else if (type == SQLITE_NULL) {
-      out.null();
-    } else {
-      const void* const data =
-          type == SQLITE_TEXT ? sqlite3_column_text(statement, i) : sqlite3_column_blob(statement, i);
-      const std::string_view bytes(static_cast<const char*>(data),
-                                   static_cast<std::size_t>(sqlite3_column_bytes(statement, i)));
-      type == SQLITE_TEXT ? out.exact_text(bytes) : out.blob(bytes);
-    }
+    const Cell cell = cell_at(statement, i);
+    if (cell.type == SQLITE_NULL) out.null();
+    if (cell.type == SQLITE_INTEGER) out.number(cell.integer);
+    if (cell.type == SQLITE_FLOAT) out.value(cell.real);
+    if (cell.type == SQLITE_TEXT) out.exact_text(cell.text);
+    if (cell.type == SQLITE_BLOB) out.blob(cell.text);
   }
   out.end_object();
 }

@@ -4,7 +4,6 @@
 
 #include <string>
 
-#include "base/bytes.h"
 #include "base/result.h"
 #include "base/sqlite.h"
 #include "base/text/json_writer.h"

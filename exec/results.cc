@@ -3,7 +3,7 @@
 //   3 error: text
 #include "exec/results.h"
 
-#include <cstring>
+#include <bit>
 
 #include "exec/rows.h"
 
@@ -27,12 +27,9 @@ void put_cell(base::Writer& out, const Cell& cell) {
     case SQLITE_INTEGER:
       out.u8(kInteger);
       return out.u64(static_cast<std::uint64_t>(cell.integer));
-    case SQLITE_FLOAT: {
-      std::uint64_t bits = 0;
-      std::memcpy(&bits, &cell.real, sizeof bits);
+    case SQLITE_FLOAT:
       out.u8(kReal);
-      return out.u64(bits);
-    }
+      return out.u64(std::bit_cast<std::uint64_t>(cell.real));
     case SQLITE_TEXT:
     case SQLITE_BLOB:
       out.u8(cell.type == SQLITE_TEXT ? kText : kBlob);
@@ -43,31 +40,20 @@ void put_cell(base::Writer& out, const Cell& cell) {
 }
 
 Cell get_cell(base::Reader& in) {
-  Cell cell;
   switch (in.u8()) {
     case kNull:
-      return cell;
+      return {};
     case kInteger:
-      cell.type = SQLITE_INTEGER;
-      cell.integer = static_cast<std::int64_t>(in.u64());
-      return cell;
-    case kReal: {
-      const std::uint64_t bits = in.u64();
-      cell.type = SQLITE_FLOAT;
-      std::memcpy(&cell.real, &bits, sizeof bits);
-      return cell;
-    }
+      return {.type = SQLITE_INTEGER, .integer = static_cast<std::int64_t>(in.u64())};
+    case kReal:
+      return {.type = SQLITE_FLOAT, .real = std::bit_cast<double>(in.u64())};
     case kText:
-      cell.type = SQLITE_TEXT;
-      cell.text = base::text_of(in.blob());
-      return cell;
+      return {.type = SQLITE_TEXT, .text = base::text_of(in.blob())};
     case kBlob:
-      cell.type = SQLITE_BLOB;
-      cell.text = base::text_of(in.blob());
-      return cell;
+      return {.type = SQLITE_BLOB, .text = base::text_of(in.blob())};
     default:
       in.fail();
-      return cell;
+      return {};
   }
 }
 

@@ -42,22 +42,12 @@ int bind_value(sqlite3_stmt* statement, int position, const Value& value) {
 }
 
 Value value_at(sqlite3_stmt* row, int column) {
-  switch (sqlite3_column_type(row, column)) {
-    case SQLITE_INTEGER:
-      return static_cast<std::int64_t>(sqlite3_column_int64(row, column));
-    case SQLITE_FLOAT:
-      return sqlite3_column_double(row, column);
-    case SQLITE_TEXT: {
-      const auto* const text = reinterpret_cast<const char*>(sqlite3_column_text(row, column));
-      return std::string(text, static_cast<std::size_t>(sqlite3_column_bytes(row, column)));
-    }
-    case SQLITE_BLOB: {
-      const auto* const bytes = static_cast<const std::byte*>(sqlite3_column_blob(row, column));
-      return Blob{base::Bytes(bytes, bytes + sqlite3_column_bytes(row, column))};
-    }
-    default:
-      return {};
-  }
+  const Cell cell = cell_at(row, column);
+  if (cell.type == SQLITE_INTEGER) return cell.integer;
+  if (cell.type == SQLITE_FLOAT) return cell.real;
+  if (cell.type == SQLITE_TEXT) return std::string(cell.text);
+  if (cell.type == SQLITE_BLOB) return Blob{base::copy_of(base::view_of(cell.text))};
+  return {};
 }
 
 namespace {
@@ -154,22 +144,7 @@ std::vector<Column> columns_of(sqlite3_stmt* statement, ColumnNames names) {
 
 void read_row(sqlite3_stmt* statement, std::vector<Cell>& cells) {
   cells.resize(static_cast<std::size_t>(sqlite3_column_count(statement)));
-  for (std::size_t i = 0; i < cells.size(); ++i) {
-    const int at = static_cast<int>(i);
-    Cell& cell = cells[i];
-    cell = {};
-    cell.type = sqlite3_column_type(statement, at);
-    if (cell.type == SQLITE_INTEGER) {
-      cell.integer = sqlite3_column_int64(statement, at);
-    } else if (cell.type == SQLITE_FLOAT) {
-      cell.real = sqlite3_column_double(statement, at);
-    } else if (cell.type != SQLITE_NULL) {
-      const void* const data =
-          cell.type == SQLITE_TEXT ? sqlite3_column_text(statement, at) : sqlite3_column_blob(statement, at);
-      const auto size = static_cast<std::size_t>(sqlite3_column_bytes(statement, at));
-      if (data != nullptr) cell.text = {static_cast<const char*>(data), size};
-    }
-  }
+  for (std::size_t i = 0; i < cells.size(); ++i) cells[i] = cell_at(statement, static_cast<int>(i));
 }
 
 base::Status check_columns(sqlite3_stmt* statement) {

@@ -15,7 +15,17 @@ namespace exec {
 
 // Binds a parameter, 1 is the first. The value must live as long as it is bound. Returns the SQLite code.
 int bind_value(sqlite3_stmt* statement, int position, const Value& value);
-// The value of a column of the row at hand, 0 is the first.
+// A column of the row at hand, 0 is the first. Valid until the next step. Inline: it runs for every value of a result.
+inline Cell cell_at(sqlite3_stmt* row, int column) {
+  const int type = sqlite3_column_type(row, column);
+  if (type == SQLITE_NULL) return {.type = type};
+  if (type == SQLITE_INTEGER) return {.type = type, .integer = sqlite3_column_int64(row, column)};
+  if (type == SQLITE_FLOAT) return {.type = type, .real = sqlite3_column_double(row, column)};
+  const void* const data = type == SQLITE_TEXT ? sqlite3_column_text(row, column) : sqlite3_column_blob(row, column);
+  const auto size = static_cast<std::size_t>(sqlite3_column_bytes(row, column));
+  return {.type = type, .text = {static_cast<const char*>(data), data != nullptr ? size : 0}};
+}
+// The same as a copy.
 Value value_at(sqlite3_stmt* row, int column);
 // Binds all parameters, by place or by name; they must live as long as they are bound. kArgument: a value is missing.
 base::Status bind_all(sqlite3_stmt* statement, const Statement& source);

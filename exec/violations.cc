@@ -1,28 +1,14 @@
 // See violations.h.
+// Pragmas are statements here, not table-valued functions: a table of the user can have the name of such a function.
 #include "exec/violations.h"
 
-#include <functional>
 #include <map>
 
+#include "base/text/ascii.h"
 #include "exec/connection.h"
 
 namespace exec {
 namespace {
-
-// Pragmas are statements here, not table-valued functions: a table of the user can have the name of such a function.
-base::Status for_rows(sqlite3* db, const std::string& sql, const std::function<void(sqlite3_stmt*)>& each) {
-  const base::Compiled statement = base::compile(db, sql.c_str());
-  if (!statement) return last_error(db);
-  int rc = SQLITE_OK;
-  while ((rc = sqlite3_step(statement.get())) == SQLITE_ROW) each(statement.get());
-  return rc == SQLITE_DONE ? base::ok() : last_error(db);
-}
-
-std::string pragma_about(const char* pragma, const std::string& table) {
-  std::string sql = std::string("PRAGMA main.") + pragma + "('";
-  for (const char letter : table) sql.append(letter == '\'' ? 2 : 1, letter);
-  return sql + "')";
-}
 
 constexpr char kTables[] = "SELECT name FROM main.sqlite_master WHERE type = 'table' AND rootpage > 0 ORDER BY name";
 constexpr int kParentColumn = 2;  // of both pragmas
@@ -36,23 +22,15 @@ std::string to_string(const Violation& violation) {
          " without a parent in \"" + violation.parent + "\"";
 }
 
-std::string table_name(const char* as_written) {
-  std::string name = as_written;
-  for (char& letter : name)
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  return name;
-}
-
 base::Result<TableNames> tables_of(sqlite3* db) {
   TableNames names;
-  HQL_TRY(
-      for_rows(db, kTables, [&](sqlite3_stmt* row) { names.insert(table_name(base::column_text(row, 0).c_str())); }));
+  HQL_TRY(for_rows(db, kTables, [&](sqlite3_stmt* row) { names.insert(base::lower_case(base::column_text(row, 0))); }));
   return names;
 }
 
 base::Result<std::vector<Violation>> violations_in(sqlite3* db, const std::string& table) {
   std::map<std::string, std::int64_t> by_parent;
-  const base::Status checked = for_rows(db, pragma_about("foreign_key_check", table),
+  const base::Status checked = for_rows(db, "PRAGMA main.foreign_key_check(" + quoted_text(table) + ")",
                                         [&](sqlite3_stmt* row) { ++by_parent[base::column_text(row, kParentColumn)]; });
   if (!checked && (checked.error().sqlite_code & 0xff) != SQLITE_ERROR) return checked.error();
   std::vector<Violation> all;
@@ -62,13 +40,13 @@ base::Result<std::vector<Violation>> violations_in(sqlite3* db, const std::strin
 }
 
 base::Result<std::vector<Violation>> violations_outside(sqlite3* db, const TableNames& unchanged) {
-  const auto changed = [&](const std::string& table) { return !unchanged.contains(table_name(table.c_str())); };
+  const auto changed = [&](const std::string& table) { return !unchanged.contains(base::lower_case(table)); };
   std::vector<std::string> tables;
   HQL_TRY(for_rows(db, kTables, [&](sqlite3_stmt* row) { tables.push_back(base::column_text(row, 0)); }));
   std::vector<Violation> all;
   for (const std::string& table : tables) {
     bool needs_check = false;
-    HQL_TRY(for_rows(db, pragma_about("foreign_key_list", table), [&](sqlite3_stmt* row) {
+    HQL_TRY(for_rows(db, "PRAGMA main.foreign_key_list(" + quoted_text(table) + ")", [&](sqlite3_stmt* row) {
       needs_check = needs_check || changed(table) || changed(base::column_text(row, kParentColumn));
     }));
     if (!needs_check) continue;

@@ -23,7 +23,6 @@ std::string to_string(const Violation& violation);
 
 // Names of tables of the main database, in small letters.
 using TableNames = std::set<std::string>;
-std::string table_name(const char* as_written);
 base::Result<TableNames> tables_of(sqlite3* db);
 
 // Of one table. kSql, and errors of the shim.

@@ -3,7 +3,6 @@
 // Called by server/owned_node.cc, on the thread that starts and stops the node.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <string>
 
@@ -11,7 +10,6 @@
 #include "base/lane.h"
 #include "base/mutex.h"
 #include "net/tls/tls_context.h"
-#include "node/config/config.h"
 #include "node/node.h"
 #include "server/api/admin/vitals.h"
 #include "server/api/events/listeners.h"

@@ -3,8 +3,6 @@
 // A caller's thread starts and stops it; any thread may call use().
 #pragma once
 
-#include <cstdint>
-#include <functional>
 #include <memory>
 #include <string>
 

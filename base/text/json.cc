@@ -4,7 +4,6 @@
 #include "base/text/json.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cmath>
 #include <cstdint>
 #include <limits>
@@ -15,6 +14,7 @@
 
 #include "base/error_facts.h"
 #include "base/text/c_locale.h"
+#include "base/text/integer.h"
 #include "base/text/json_lexer.h"
 #include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
@@ -74,12 +74,8 @@ class BoundedParser {
   }
   // An integer beyond 64 bits becomes a double.
   bool number(std::string_view text) {
-    const auto fits = [text](auto& value) {
-      const auto read = std::from_chars(text.data(), text.data() + text.size(), value);
-      return read.ec == std::errc() && read.ptr == text.data() + text.size();
-    };
-    if (std::uint64_t value = 0; fits(value)) return handler_.number_unsigned(value);
-    if (std::int64_t value = 0; fits(value)) return handler_.number_integer(value);
+    if (const auto value = parse_integer<std::uint64_t>(text)) return handler_.number_unsigned(*value);
+    if (const auto value = parse_integer<std::int64_t>(text)) return handler_.number_integer(*value);
     return handler_.number_float(parse_double(lexer_.string().assign(text).c_str(), nullptr));
   }
   bool close_all() {

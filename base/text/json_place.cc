@@ -2,7 +2,6 @@
 #include "base/text/json_place.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <utility>
 
 #include "base/error_facts.h"
@@ -18,12 +17,6 @@ class PathFinder final : public JsonHandler {
   explicit PathFinder(std::vector<std::string> wanted) : wanted_(std::move(wanted)) {}
   const char* found = nullptr;  // in the text
 
-  bool null() override { return begin_value(); }
-  bool boolean(bool) override { return begin_value(); }
-  bool number_integer(std::int64_t) override { return begin_value(); }
-  bool number_unsigned(std::uint64_t) override { return begin_value(); }
-  bool number_float(double) override { return begin_value(); }
-  bool string(std::string&) override { return begin_value(); }
   bool start_object() override { return begin_value() && enter(kObject); }
   bool start_array() override { return begin_value() && enter(0); }
   bool key(std::string& name) override {
@@ -40,7 +33,7 @@ class PathFinder final : public JsonHandler {
  private:
   static constexpr int kObject = -1;
 
-  bool begin_value() {
+  bool begin_value() override {
     if (!indexes_.empty() && indexes_.back() != kObject) path_.back() = std::to_string(indexes_.back()++);
     if (path_ == wanted_) found = written.data();
     return true;

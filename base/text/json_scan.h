@@ -19,17 +19,19 @@ inline constexpr std::size_t kJsonScanSizeMax = std::size_t{1} << 30;  // the la
 class JsonHandler {
  public:
   virtual ~JsonHandler() = default;
-  virtual bool null() = 0;
-  virtual bool boolean(bool value) = 0;
-  virtual bool number_integer(std::int64_t value) = 0;  // only numbers with a minus sign
-  virtual bool number_unsigned(std::uint64_t value) = 0;
-  virtual bool number_float(double value) = 0;  // infinity for a number beyond the range, such as 1e999
-  virtual bool string(std::string& value) = 0;
-  virtual bool start_object() = 0;
+  virtual bool null() { return begin_value(); }
+  virtual bool boolean(bool) { return begin_value(); }
+  virtual bool number_integer(std::int64_t) { return begin_value(); }  // only numbers with a minus sign
+  virtual bool number_unsigned(std::uint64_t) { return begin_value(); }
+  virtual bool number_float(double) { return begin_value(); }  // infinity for a number beyond the range, such as 1e999
+  virtual bool string(std::string&) { return begin_value(); }
+  virtual bool start_object() { return begin_value(); }
   virtual bool key(std::string& name) = 0;
-  virtual bool end_object() = 0;
-  virtual bool start_array() = 0;
-  virtual bool end_array() = 0;
+  virtual bool end_object() { return true; }
+  virtual bool start_array() { return begin_value(); }
+  virtual bool end_array() { return true; }
+  // For each value whose own function is not overridden.
+  virtual bool begin_value() { return true; }
 
   std::string_view written;  // set by scan_json(): the token of the present call, as a view of the text
 };

@@ -1,11 +1,8 @@
 // `hiqlite proxy`: one address for clients that know no other, in front of all nodes (remote-clients.md). It forwards bytes, each connection to
 // one node, so everything that a node speaks goes through: SQL, streams, hql_remote().
 #include <signal.h>
-#include <sys/resource.h>
 #include <unistd.h>
 
-#include <cstdio>
-#include <future>
 #include <nlohmann/json.hpp>
 
 #include "base/build_commit.h"
@@ -137,10 +134,7 @@ int run(const Parsed& parsed, const client::RemoteSettings& settings) {
   (*lane)->post([&] { proxy.start(listener->fd); });
   base::write_output(STDOUT_FILENO, std::string("hiqlite: proxy ") + (*to_clients ? "https://" : "http://") +
                                         listener->address + " pid=" + std::to_string(::getpid()) + "\n");
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  sigaddset(&signals, SIGINT);
+  const sigset_t signals = signal_set({SIGTERM, SIGINT});
   int came = 0;
   ::sigwait(&signals, &came);
   (*lane)->post([&] { proxy.stop(); });
@@ -170,17 +164,9 @@ int run_proxy(const Parsed& parsed) {
   const auto settings = ext::read_remote(parsed.words[0], base::dump_json(options));
   if (!settings) return report(settings.error());
   warn_of_tls_variables();
-  // Two descriptors for each client. The soft limit is for old programs that use select().
-  rlimit descriptors{};
-  if (::getrlimit(RLIMIT_NOFILE, &descriptors) == 0) {
-    descriptors.rlim_cur = descriptors.rlim_max;
-    ::setrlimit(RLIMIT_NOFILE, &descriptors);
-  }
+  allow_descriptors(UINT64_MAX);  // two for each client
   // Blocked before any thread starts, so that only sigwait() gets them.
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  sigaddset(&signals, SIGINT);
+  const sigset_t signals = signal_set({SIGTERM, SIGINT});
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   ::signal(SIGPIPE, SIG_IGN);
   ::signal(SIGHUP, SIG_IGN);

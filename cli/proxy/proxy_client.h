@@ -2,7 +2,6 @@
 // and kept until either side ends the connection. On the loop lane.
 #pragma once
 
-#include <cstddef>
 #include <functional>
 #include <memory>
 #include <set>

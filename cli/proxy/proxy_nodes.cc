@@ -1,7 +1,6 @@
 // See proxy_nodes.h.
 #include "cli/proxy/proxy_nodes.h"
 
-#include <cstdlib>
 #include <cstring>
 #include <utility>
 

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "cli/command.h"
 #include "cli/run/child.h"
 #include "server/start/data_dir_access.h"
 #include "server/start/launcher_variables.h"
@@ -136,9 +137,7 @@ std::optional<int> NodeKeeper::ended(int status) {
 bool NodeKeeper::stop() {
   const pid_t pid = std::exchange(pid_, 0);
   if (pid == 0) return true;
-  sigset_t child;
-  sigemptyset(&child);
-  sigaddset(&child, SIGCHLD);
+  const sigset_t child = signal_set({SIGCHLD});
   const timespec pause{0, 100'000'000};
   int status = 0;
   ::kill(pid, SIGTERM);

@@ -13,6 +13,7 @@
 #include "cli/host.h"
 #include "cli/run/child.h"
 #include "cli/run/mapped_path.h"
+#include "exec/connection.h"
 #include "ext/preload/settings.h"
 #include "server/start/launcher_variables.h"
 
@@ -22,12 +23,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr char kLibrary[] = "libhiqlite-preload.so";
-
-std::string sql_text(const std::string& text) {
-  std::string literal = "'";
-  for (const char c : text) literal.append(c == '\'' ? 2 : 1, c);
-  return literal + "'";
-}
 
 }  // namespace
 
@@ -69,12 +64,12 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
                                                  const std::string& launcher) const {
   const bool is_check = data_dir.empty();
   std::string sql = "SELECT ";
-  if (!is_check) sql += "hql_remote(" + sql_text("unix:" + data_dir) + ", '{\"lazy\":true}'), ";
+  if (!is_check) sql += "hql_remote(" + exec::quoted_text("unix:" + data_dir) + ", '{\"lazy\":true}'), ";
   sql += "hql_default_vfs(1";
   std::string files = is_check ? "check/" : "/";
   std::string patterns;
   for (const vfs::Mapping& mapping : mappings) {
-    if (!is_check) sql += ", " + sql_text(vfs::uri_of(mapping));
+    if (!is_check) sql += ", " + exec::quoted_text(vfs::uri_of(mapping));
     const MappedPath mapped{.path = mapping.path, .pattern = mapping.pattern};
     if (mapped.is_pattern())
       patterns += mapped.shell_pattern() + "\n";

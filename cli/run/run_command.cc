@@ -10,6 +10,7 @@
 
 #include "base/os/output.h"
 #include "base/os/posix_env.h"
+#include "cli/command.h"
 #include "cli/host.h"
 #include "cli/run/adoption.h"
 #include "cli/run/check.h"
@@ -295,9 +296,7 @@ std::string wrong_usage(const Parsed& parsed) {
 int end_like(const Ending& ending) {
   if (ending.signal == SIGTERM || ending.signal == SIGINT || ending.signal == SIGHUP) {
     base::flush_output();
-    sigset_t only;
-    sigemptyset(&only);
-    sigaddset(&only, ending.signal);
+    const sigset_t only = signal_set({ending.signal});
     std::signal(ending.signal, SIG_DFL);
     ::raise(ending.signal);
     ::pthread_sigmask(SIG_UNBLOCK, &only, nullptr);

@@ -199,15 +199,14 @@ int leave_to_other_server(const std::string& data_dir) {
   return kOk;
 }
 
-// The databases and their clients need descriptors. The soft limit is for old programs that use select().
-void allow_descriptors() {
+}  // namespace
+
+void allow_descriptors(std::uint64_t wanted) {
   rlimit descriptors{};
   if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return;
-  descriptors.rlim_cur = std::min<rlim_t>(descriptors.rlim_max, kDescriptorsWanted);
+  descriptors.rlim_cur = std::min<rlim_t>(descriptors.rlim_max, wanted);
   ::setrlimit(RLIMIT_NOFILE, &descriptors);
 }
-
-}  // namespace
 
 int run_serve(const Parsed& parsed) {
   std::signal(SIGHUP, SIG_IGN);  // a closed terminal, or logrotate; certificates and users are reloaded without it
@@ -216,13 +215,10 @@ int run_serve(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if (const auto prepared = prepare_start(parsed, *config); !prepared) return report(prepared.error());
-  allow_descriptors();
+  allow_descriptors(kDescriptorsWanted);  // for the databases and their clients
 
   // Block the signals before any thread starts. Then only sigtimedwait() above receives them.
-  sigset_t signals;
-  sigemptyset(&signals);
-  sigaddset(&signals, SIGTERM);
-  sigaddset(&signals, SIGINT);
+  const sigset_t signals = signal_set({SIGTERM, SIGINT});
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
 

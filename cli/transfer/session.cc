@@ -2,7 +2,6 @@
 #include "cli/transfer/session.h"
 
 #include <cstdio>
-#include <cstdlib>
 
 #include "base/os/posix_env.h"
 #include "base/text/error_text.h"
@@ -12,7 +11,6 @@
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
 #include "server/start/protection.h"
-#include "vfs/shim.h"
 
 namespace cli {
 namespace {

@@ -2,6 +2,7 @@
 #include "client/rpc/attached_call.h"
 
 #include "base/error_bytes.h"
+#include "node/cluster/hello.h"
 #include "node/storage/meta.h"
 
 namespace rpc {
@@ -91,18 +92,13 @@ Result<vfs::Outcome> decode_outcome(base::ByteView bytes) {
 
 base::Bytes encode(const base::Origin& origin) {
   Writer out;
-  out.u64(origin.incarnation.value);
-  out.u64(origin.boot);
-  out.u64(origin.sequence);
+  node::write_origin(out, origin);
   return out.take();
 }
 
 Result<base::Origin> decode_origin(base::ByteView bytes) {
   Reader in(bytes);
-  base::Origin origin;
-  origin.incarnation = base::Incarnation{in.u64()};
-  origin.boot = in.u64();
-  origin.sequence = in.u64();
+  const base::Origin origin = node::read_origin(in);
   if (!in.at_end()) return malformed();
   return origin;
 }

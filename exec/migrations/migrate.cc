@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/error_facts.h"
+#include "base/text/ascii.h"
 #include "base/text/json.h"
 #include "exec/connection.h"
 #include "exec/sandbox/interrupter.h"
@@ -213,8 +214,8 @@ class Migrating {
     if (action == SQLITE_PRAGMA && two != nullptr && sqlite3_stricmp(one, "foreign_keys") == 0 && !is_on(two))
       turned_off_ = true;
     if (action == SQLITE_INSERT || action == SQLITE_UPDATE || action == SQLITE_DELETE || action == SQLITE_DROP_TABLE)
-      unchanged_.erase(table_name(one));
-    if (action == SQLITE_ALTER_TABLE) unchanged_.erase(table_name(two));
+      unchanged_.erase(base::lower_case(one));
+    if (action == SQLITE_ALTER_TABLE) unchanged_.erase(base::lower_case(two));
     return SQLITE_OK;
   }
 

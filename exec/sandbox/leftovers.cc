@@ -2,7 +2,6 @@
 #include "exec/sandbox/leftovers.h"
 
 #include <memory>
-#include <string>
 #include <utility>
 
 #include "base/sqlite_handle.h"

@@ -6,7 +6,7 @@
 
 #include "base/checksum.h"
 #include "base/os/posix_env.h"
-#include "base/sqlite_handle.h"
+#include "exec/connection.h"
 #include "exec/sandbox/sql_outline.h"
 
 namespace exec {
@@ -16,17 +16,13 @@ constexpr base::Micros kStatisticsPauseMin = 100 * base::kMillisecond;
 constexpr base::Micros kStatisticsPauseMax = 5 * base::kSecond;  // a look may have been slow only once
 constexpr base::Micros kPausePerLook = 100;
 
-bool add_rows_to_digest(sqlite3* db, const std::string& table, std::uint64_t& digest) {
-  const base::Compiled rows = base::compile(db, ("SELECT * FROM main." + table).c_str());
-  if (!rows) return false;
-  int rc = SQLITE_OK;
-  while ((rc = sqlite3_step(rows.get())) == SQLITE_ROW) {
-    for (int column = 0; column < sqlite3_column_count(rows.get()); ++column) {
-      const auto* const bytes = static_cast<const std::byte*>(sqlite3_column_blob(rows.get(), column));
-      digest = base::xxh3({bytes, static_cast<std::size_t>(sqlite3_column_bytes(rows.get(), column))}, digest);
+base::Status add_rows_to_digest(sqlite3* db, const std::string& table, std::uint64_t& digest) {
+  return for_rows(db, "SELECT * FROM main." + table, [&digest](sqlite3_stmt* row) {
+    for (int column = 0; column < sqlite3_column_count(row); ++column) {
+      const auto* const bytes = static_cast<const std::byte*>(sqlite3_column_blob(row, column));
+      digest = base::xxh3({bytes, static_cast<std::size_t>(sqlite3_column_bytes(row, column))}, digest);
     }
-  }
-  return rc == SQLITE_DONE;
+  });
 }
 
 std::optional<std::uint64_t> digest_of_statistics(sqlite3* db) {

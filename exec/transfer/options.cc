@@ -2,10 +2,10 @@
 #include "exec/transfer/options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include "base/text/ascii.h"
+#include "base/text/integer.h"
 #include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
@@ -58,9 +58,8 @@ base::Status set(ImportOptions& options, const std::string& name, const std::str
     HQL_ASSIGN(types, types_in(value));
     options.types = std::move(types);
   } else if (name == "skip") {
-    const char* const end = value.data() + value.size();
-    const auto read = std::from_chars(value.data(), end, options.skip.emplace());
-    if (read.ec != std::errc() || read.ptr != end) return wrong(name, value, "a number of lines");
+    options.skip = base::parse_integer<std::uint64_t>(value);
+    if (!options.skip) return wrong(name, value, "a number of lines");
   }
   return {};
 }

@@ -2,7 +2,6 @@
 // Value types, any thread.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <map>
 #include <optional>

@@ -26,14 +26,11 @@ base::Result<Table> read_table(sqlite3* db, const std::string& name) {
   HQL_ASSIGN(views, number_of(db, "SELECT count(*) FROM main.sqlite_master WHERE type = 'view' AND name = " +
                                       quoted_text(name) + " COLLATE NOCASE"));
   std::vector<TableColumn> columns;
-  const base::Compiled info = base::compile(db, ("PRAGMA main.table_xinfo(" + quoted_text(name) + ")").c_str());
-  int rc = SQLITE_ERROR;
-  while (info && (rc = sqlite3_step(info.get())) == SQLITE_ROW) {
-    const std::string type = base::column_text(info.get(), 2);
-    const int hidden = sqlite3_column_int(info.get(), 6);  // 1: of a virtual table; 2, 3: generated
-    if (hidden != 1) columns.push_back({base::column_text(info.get(), 1), type, kind_of(type), hidden != 0});
-  }
-  if (rc != SQLITE_DONE) return last_error(db);
+  HQL_TRY(for_rows(db, "PRAGMA main.table_xinfo(" + quoted_text(name) + ")", [&columns](sqlite3_stmt* row) {
+    const std::string type = base::column_text(row, 2);
+    const int hidden = sqlite3_column_int(row, 6);  // 1: of a virtual table; 2, 3: generated
+    if (hidden != 1) columns.push_back({base::column_text(row, 1), type, kind_of(type), hidden != 0});
+  }));
   return Table(name, std::move(columns), views != 0);
 }
 

@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "base/text/blob_literal.h"
 #include "base/text/json_writer.h"
 #include "base/text/utf8.h"
 #include "exec/transfer/csv/csv_text.h"
@@ -24,11 +25,11 @@ bool always_needs_quotes(std::string_view text) {
 
 // Without quotes or an apostrophe it would be read as something else: NULL, a number, a blob, SQL or JSON.
 bool is_ambiguous(std::string_view text) {
-  constexpr std::size_t kDecodedMax = std::size_t{1} << 20;  // blob_in() makes a copy
+  constexpr std::size_t kDecodedMax = std::size_t{1} << 20;  // decoding makes a copy
   std::string bytes;
   return text.empty() || trimmed(text).size() != text.size() || text == kCsvNull || text.starts_with(kByteOrderMark) ||
          text.starts_with('[') || text.starts_with('{') || text.starts_with("sep=") || number_in(text, '.') ||
-         (text.size() > kDecodedMax ? text[1] == '\'' : blob_in(text, bytes));
+         (text.size() > kDecodedMax ? text[1] == '\'' : base::decode_blob_literal(text, bytes));
 }
 
 // An import looks for SQL at the beginning of a file.

@@ -1,7 +1,6 @@
 // RowWriter: rows as CSV, JSON or JSON Lines that an import reads back equal. One thread.
 #pragma once
 
-#include <string>
 #include <string_view>
 #include <vector>
 

@@ -2,7 +2,6 @@
 // made its schema, which may have expressions that take hours. So a supervisor limits the work. One thread.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>

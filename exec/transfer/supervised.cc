@@ -6,7 +6,6 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/error_text.h"
-#include "exec/connection.h"
 #include "vfs/activity/activity_control.h"
 #include "vfs/shim.h"
 
@@ -14,13 +13,6 @@ namespace exec::transfer {
 namespace {
 
 constexpr std::uint64_t kBytesForEachLimit = std::uint64_t{64} << 20;
-
-std::string in_quotes(std::string_view text, char quote) {
-  std::string out(1, quote);
-  for (std::size_t at = 0; (at = text.find(quote)) != std::string_view::npos; text.remove_prefix(at + 1))
-    out.append(text.substr(0, at + 1)).push_back(quote);
-  return out.append(text) + quote;
-}
 
 }  // namespace
 
@@ -130,15 +122,5 @@ base::Result<base::Connection> open_place(const Place& place, int flags, const S
 base::Result<base::Connection> open_empty() {
   return open_connection("", SQLITE_OPEN_READWRITE | SQLITE_OPEN_NOMUTEX, "unix");
 }
-
-base::Result<std::int64_t> number_of(sqlite3* db, const std::string& sql) {
-  const base::Compiled statement = base::compile(db, sql.c_str());
-  const int rc = statement ? sqlite3_step(statement.get()) : SQLITE_ERROR;
-  if (rc != SQLITE_ROW && rc != SQLITE_DONE) return last_error(db);
-  return std::int64_t{rc == SQLITE_ROW ? sqlite3_column_int64(statement.get(), 0) : 0};
-}
-
-std::string quoted_name(std::string_view name) { return in_quotes(name, '"'); }
-std::string quoted_text(std::string_view text) { return in_quotes(text, '\''); }
 
 }  // namespace exec::transfer

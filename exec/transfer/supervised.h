@@ -4,10 +4,10 @@
 #include <cstdint>
 #include <functional>
 #include <string>
-#include <string_view>
 #include <utility>
 
 #include "base/sqlite_handle.h"
+#include "exec/connection.h"
 #include "exec/sandbox/sandbox.h"
 #include "exec/transfer/supervisor.h"
 
@@ -80,10 +80,5 @@ int lock_wait_ms(const Supervisor& supervisor);
 base::Result<base::Connection> open_place(const Place& place, int flags, const Supervisor& supervisor);
 // An empty, temporary database that is not replicated.
 base::Result<base::Connection> open_empty();
-// The first column of the first row of our own SQL; 0 without one.
-base::Result<std::int64_t> number_of(sqlite3* db, const std::string& sql);
-// As SQL has a name, and a text.
-std::string quoted_name(std::string_view name);
-std::string quoted_text(std::string_view text);
 
 }  // namespace exec::transfer

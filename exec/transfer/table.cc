@@ -5,18 +5,12 @@
 #include <initializer_list>
 #include <utility>
 
+#include "base/text/ascii.h"
 #include "base/text/utf8.h"
 #include "exec/transfer/report.h"
 
 namespace exec::transfer {
 namespace {
-
-std::string in_small_letters(std::string_view name) {
-  std::string out(name);
-  for (char& letter : out)
-    if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
-  return out;
-}
 
 // Latin-1, Greek and Cyrillic. towlower() would depend on the locale of the host.
 std::uint32_t small_letter(std::uint32_t point) {
@@ -27,7 +21,7 @@ std::uint32_t small_letter(std::uint32_t point) {
 
 // "First Name ", "first-name" and "FIRST_NAME" are alike.
 std::string likeness_of(std::string_view name) {
-  const std::string text = in_small_letters(name);
+  const std::string text = base::lower_case(std::string(name));
   std::string out;
   for (std::size_t at = 0; at < text.size(); ++at) {
     std::uint32_t point = static_cast<unsigned char>(text[at]);
@@ -46,7 +40,7 @@ std::string likeness_of(std::string_view name) {
 
 // SQLite's "Determination Of Column Affinity". POINT and INTERVAL have INTEGER affinity by accident.
 Kind kind_of(std::string_view declared_type) {
-  const std::string type = in_small_letters(declared_type);
+  const std::string type = base::lower_case(std::string(declared_type));
   const auto has = [&type](std::initializer_list<const char*> parts) {
     return std::any_of(parts.begin(), parts.end(),
                        [&](const char* part) { return type.find(part) != std::string::npos; });
@@ -64,14 +58,14 @@ Table::Table(std::string name, std::vector<TableColumn> columns, bool is_view)
 }
 
 void Table::add(TableColumn column) {
-  by_name_[in_small_letters(column.name)] = columns_.size();
+  by_name_[base::lower_case(column.name)] = columns_.size();
   const auto [like, is_first] = by_likeness_.emplace(likeness_of(column.name), columns_.size());
   if (!is_first) like->second.reset();
   columns_.push_back(std::move(column));
 }
 
 std::optional<std::size_t> Table::find(std::string_view name) const {
-  if (const auto same = by_name_.find(in_small_letters(name)); same != by_name_.end()) return same->second;
+  if (const auto same = by_name_.find(base::lower_case(std::string(name))); same != by_name_.end()) return same->second;
   const auto like = by_likeness_.find(likeness_of(name));
   return like == by_likeness_.end() || is_new_ ? std::nullopt : like->second;
 }
@@ -123,7 +117,7 @@ base::Status Table::choose_types(const std::vector<ChosenType>& types) {
   }
   for (const auto& [column, type] : chosen) {
     if (is_new_) set_type(column, type);
-    if (in_small_letters(columns_[column].type) != in_small_letters(type))
+    if (!base::equals_ignoring_case(columns_[column].type, type))
       return base::make_error(base::Code::kArgument,
                               "the option `types` asks for " + type + ", but the table exists, and its column " +
                                   cited(columns_[column].name) + " has the type " + cited(columns_[column].type) +

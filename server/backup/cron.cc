@@ -2,7 +2,6 @@
 #include "server/backup/cron.h"
 
 #include <algorithm>
-#include <charconv>
 #include <ctime>
 #include <map>
 #include <span>
@@ -11,6 +10,7 @@
 #include <vector>
 
 #include "base/text/ascii.h"
+#include "base/text/integer.h"
 
 namespace backup {
 namespace {
@@ -36,10 +36,8 @@ int value_of(std::string text, const Field& field) {
   text = base::lower_case(std::move(text));
   for (std::size_t i = 0; i < field.names.size(); ++i)
     if (text.size() >= kNameSizeMin && field.names[i].starts_with(text)) return field.low + static_cast<int>(i);
-  int value = -1;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  return error == std::errc() && end == text.data() + text.size() && value >= field.low && value <= field.high ? value
-                                                                                                               : -1;
+  const auto value = base::parse_integer<int>(text);
+  return value && *value >= field.low && *value <= field.high ? *value : -1;
 }
 
 // Sets the bits of "1-5,10/20,*". Bit 0 is `field.low`; a crontab's weekday 7 wraps around to it.

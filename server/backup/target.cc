@@ -22,6 +22,7 @@ namespace {
 using base::Code;
 using base::kSecond;
 using base::Micros;
+using base::now;
 using base::Result;
 using base::Status;
 
@@ -36,7 +37,6 @@ constexpr Micros kRetryMax = 600 * kSecond;
 constexpr Micros kBackupAgeMax = 8 * kDay;  // a restore applies the log of so many days at most
 constexpr int kTailPauseMs = 100;
 
-Micros now() { return base::posix_env().now(); }
 Micros wall_clock() { return base::posix_env().wall_clock(); }
 bool is_leader(const node::NodeStatus& status) { return status.role == "leader"; }
 bool has_gap(const Survey& survey) { return survey.restorable && survey.restorable->index < survey.last_known; }

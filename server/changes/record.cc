@@ -2,7 +2,6 @@
 #include "server/changes/record.h"
 
 #include <bit>
-#include <optional>
 #include <string>
 #include <utility>
 

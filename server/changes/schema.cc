@@ -55,10 +55,8 @@ base::Value default_value(const std::string& type, const std::string& text) {
   if (!scratch) return {};
   sqlite3* const db = scratch->get();
   // Both texts are those of a client. A type may be any text, so it is quoted. By ALTER TABLE, no function of the default is ever called.
-  std::string quoted;
-  for (const char letter : type) quoted.append(letter == '"' ? 2 : 1, letter);
   const std::string column =
-      "ALTER TABLE t ADD c " + (type.empty() ? "" : '"' + quoted + '"') + " DEFAULT (" + text + "\n)";
+      "ALTER TABLE t ADD c " + (type.empty() ? "" : exec::quoted_name(type)) + " DEFAULT (" + text + "\n)";
   base::Value value;
   if (sqlite3_exec(db, "CREATE TABLE t AS SELECT 1", nullptr, nullptr, nullptr) != SQLITE_OK ||
       !for_rows(db, column.c_str(), "", [](sqlite3_stmt*) {}) ||

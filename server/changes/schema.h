@@ -2,7 +2,6 @@
 // SQLite itself reads the definitions, from a file that nobody writes meanwhile. Value types; load_schema() opens a connection and blocks.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 

@@ -71,8 +71,7 @@ Status Standby::advance(backup::Source& source, base::Index last) {
     for (const base::Entry& entry : entries) {
       if (shadow_->at().index >= last && shadow_->whole()) break;
       HQL_TRY(source.may_go_on());
-      const auto applied = shadow_->apply(source, entry);
-      if (!applied) return applied.error();
+      HQL_TRY(shadow_->apply(source, entry));
       if (auto catalogue = shadow_->catalogue(); catalogue && shadow_->whole()) catalogue_ = std::move(*catalogue);
     }
   }

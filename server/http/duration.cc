@@ -1,7 +1,6 @@
 // Reads durations; see server/http/duration.h.
 #include "server/http/duration.h"
 
-#include <cstdint>
 #include <string_view>
 
 namespace http {

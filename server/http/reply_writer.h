@@ -1,7 +1,6 @@
 // ReplyWriter: the Answer of one request as bytes of HTTP/1.1, into its outbox. Any thread; one thread at a time.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <memory>
 #include <string>

@@ -1,7 +1,6 @@
 // One HTTP request and its answer, as the parts that answer see them (server/http/routes.h). The server (server/http/server.h) makes them.
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <map>
 #include <memory>

@@ -52,9 +52,8 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
   }
 
  private:
-  using Done = std::function<void(Result<Bytes>)>;
   void take(const Next& next);
-  void query(rpc::Call call, const Done& done);
+  void query(rpc::Call call, const Answered& done);
   void send(std::uint64_t id, Result<Bytes> result);
 
   Service service_;
@@ -90,7 +89,7 @@ void RemoteCaller::receive(std::string_view bytes) {
 void RemoteCaller::take(const Next& next) {
   ++pending_;
   // The node may answer after the client has gone, and from another lane.
-  const Done done = [weak = weak_from_this(), id = next.id, with_index = reports_index_](Result<Bytes> result) {
+  const Answered done = [weak = weak_from_this(), id = next.id, with_index = reports_index_](Result<Bytes> result) {
     const auto self = weak.lock();
     if (!self) return;
     if (result && with_index) {
@@ -123,7 +122,7 @@ void RemoteCaller::take(const Next& next) {
   serve(service_, asker_, next.bytes, done);
 }
 
-void RemoteCaller::query(rpc::Call call, const Done& done) {
+void RemoteCaller::query(rpc::Call call, const Answered& done) {
   auto request = exec::decode_request(call.request);
   if (!request) return done(request.error());
   if (request->statements.size() != 1) return done(base::make_error(Code::kProtocol, "a query has one statement"));

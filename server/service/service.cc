@@ -12,7 +12,6 @@
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
-#include "node/key_values.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
 #include "server/changes/feeds.h"

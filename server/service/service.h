@@ -6,13 +6,11 @@
 
 #include <cstdint>
 #include <functional>
-#include <optional>
 #include <string>
 
 #include "base/bytes.h"
 #include "base/result.h"
 #include "client/rpc/call.h"
-#include "exec/scratch.h"
 #include "kv/request.h"
 #include "node/node.h"
 

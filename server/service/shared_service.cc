@@ -11,6 +11,7 @@
 #include "base/text/json.h"
 #include "base/text/json_writer.h"
 #include "cache/answers.h"
+#include "node/cluster/hello.h"
 
 namespace server {
 namespace {
@@ -76,9 +77,7 @@ std::function<void(const Result<cache::Applied>&)> then_answer(node::Node& node,
 void reserve(node::Node& node, const rpc::Call& call, Answered done) {
   node.reserve_command(deadline_in(node, call.timeout_ms), [done = std::move(done)](const node::CommandTicket& ticket) {
     base::Writer out;
-    out.u64(ticket.origin.incarnation.value);
-    out.u64(ticket.origin.boot);
-    out.u64(ticket.origin.sequence);
+    node::write_origin(out, ticket.origin);
     out.u64(ticket.after.value);
     done(out.take());
   });
@@ -86,7 +85,7 @@ void reserve(node::Node& node, const rpc::Call& call, Answered done) {
 
 Result<node::CommandTicket> decode_ticket(const std::string& bytes) {
   base::Reader in(base::view_of(bytes));
-  const node::CommandTicket ticket{{base::Incarnation{in.u64()}, in.u64(), in.u64()}, base::Index{in.u64()}};
+  const node::CommandTicket ticket{node::read_origin(in), base::Index{in.u64()}};
   if (!in.at_end()) return base::make_error(base::Code::kProtocol, "the ticket of a command is malformed");
   return ticket;
 }

@@ -116,11 +116,6 @@ void SqlConnection::end_turn() {
   sandbox_.set_deadline(0);
 }
 
-base::Status SqlConnection::refresh_schema() {
-  HQL_TRY(sandbox_.refresh_schema());
-  return {};
-}
-
 void SqlConnection::follow_statistics() {
   if (sqlite3_get_autocommit(db()) == 0 || !statistics_.is_due()) return;
   if (vfs::set_read_level(db(), "local")) statistics_.follow(db());

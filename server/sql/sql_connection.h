@@ -57,7 +57,7 @@ class SqlConnection {
   void begin_turn(const Context& context, const base::Waiter& client, base::Micros limit);
   void end_turn();
   // Makes the connection see the schema that a read would see now. It leaves a transaction as it is.
-  base::Status refresh_schema();
+  base::Result<bool> refresh_schema() { return sandbox_.refresh_schema(); }
   // Makes it notice ANALYZE by others, unless it is in a transaction. It may set the read level to `local`.
   void follow_statistics();
   // Compiles the next statement at `sql` and moves `sql` behind it. Null: there were only spaces and comments.

@@ -10,7 +10,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <charconv>
 #include <filesystem>
 #include <string_view>
 #include <system_error>
@@ -22,6 +21,7 @@
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
+#include "base/text/integer.h"
 #include "node/storage/own_files.h"
 
 namespace server {
@@ -196,10 +196,7 @@ Status give_data_dir(const std::string& data_dir, base::FileOwner owner) {
 
 base::Result<Readers> readers_of(const std::string& data_group) {
   if (data_group.empty()) return Readers();
-  gid_t number = 0;
-  const char* const last = data_group.data() + data_group.size();
-  const auto [end, ec] = std::from_chars(data_group.data(), last, number);
-  if (ec == std::errc() && end == last) return Readers(number);
+  if (const auto number = base::parse_integer<gid_t>(data_group)) return Readers(*number);
   std::vector<char> room(kNamesMax);
   struct group row {};
   struct group* found = nullptr;

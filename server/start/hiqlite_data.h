@@ -3,7 +3,6 @@
 // server/service/backup/hiqlite_takeover.h takes it over. Any thread, blocking.
 #pragma once
 
-#include <optional>
 #include <string>
 #include <vector>
 

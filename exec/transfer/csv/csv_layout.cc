@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <map>
 #include <set>
-#include <utility>
 
 #include "base/text/ascii.h"
 #include "exec/transfer/csv/csv_dialect.h"

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <charconv>
 #include <cmath>
-#include <cstdint>
 #include <initializer_list>
 
 #include "base/text/ascii.h"
@@ -138,19 +137,6 @@ std::optional<Cell> boolean_in(std::string_view text) {
 bool begins_with_letter(std::string_view text) {
   const auto first = static_cast<unsigned char>(text.empty() ? 0 : text[0]);
   return (first >= 'a' && first <= 'z') || (first >= 'A' && first <= 'Z') || first >= 0x80;
-}
-
-bool blob_in(std::string_view text, std::string& bytes) {
-  if (text.size() < 3 || text[1] != '\'' || (text[0] != 'x' && text[0] != 'X') || text.back() != '\'' ||
-      text.size() % 2 == 0)
-    return false;
-  bytes.clear();
-  for (const char* at = text.data() + 2; at != &text.back(); at += 2) {
-    std::uint8_t byte = 0;
-    if (std::from_chars(at, at + 2, byte, 16).ptr != at + 2) return false;
-    bytes += static_cast<char>(byte);
-  }
-  return true;
 }
 
 bool needs_apostrophe(std::string_view text) {

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <optional>
-#include <string>
 #include <string_view>
 
 #include "exec/results.h"
@@ -30,8 +29,6 @@ std::optional<Cell> true_or_false_in(std::string_view text);
 std::optional<Cell> boolean_in(std::string_view text);
 // Any character outside ASCII counts as a letter.
 bool begins_with_letter(std::string_view text);
-// The bytes of x'00ff'. False: it is something else.
-bool blob_in(std::string_view text, std::string& bytes);
 // Whether a spreadsheet would run this text as a formula, or read it as a number and lose characters. Then it gets a leading apostrophe.
 // Those that it has do not count, so that one can always be removed again.
 bool needs_apostrophe(std::string_view text);

@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "base/text/blob_literal.h"
 #include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
@@ -229,7 +230,7 @@ class TypeSurvey {
 
   void add_word(const CsvField& field, ColumnSurvey& seen, std::uint64_t line) {
     if (seen.text) return;
-    if (!field.is_quoted && blob_in(field.text, bytes_))
+    if (!field.is_quoted && base::decode_blob_literal(field.text, bytes_))
       seen.has_blob = true;
     else if (!field.is_quoted && !options_.raw && infinity_in(field.text))
       seen.has_infinity = true;

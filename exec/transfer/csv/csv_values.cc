@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/text/ascii.h"
+#include "base/text/blob_literal.h"
 #include "exec/transfer/csv/csv_text.h"
 
 namespace exec::transfer {
@@ -106,7 +107,7 @@ base::Result<Cell> CsvValues::value_of(const CsvField& field, std::size_t column
   if ((options_.null && field.text == *options_.null && (!field.is_quoted || notation_.quotes_all)) ||
       (!field.is_quoted && field.text == kCsvNull))
     return converted(Conversion::kNull, field, {});
-  if (!field.is_quoted && blob_in(field.text, blobs_[column]))
+  if (!field.is_quoted && base::decode_blob_literal(field.text, blobs_[column]))
     return converted(Conversion::kBlob, field, {.type = SQLITE_BLOB, .text = blobs_[column]});
   const Kind kind = table_.columns()[column].kind;
   if (kind == Kind::kText) return text_of(field.text);

@@ -8,6 +8,7 @@
 
 #include "base/error_facts.h"
 #include "base/text/base64.h"
+#include "base/text/blob_literal.h"
 #include "base/text/json_scan.h"
 #include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/ignored_columns.h"
@@ -26,11 +27,7 @@ class Nested final : public base::JsonHandler {
   std::string first_text;
   std::size_t parts = 0;
 
-  bool null() override { return count(); }
-  bool boolean(bool) override { return count(); }
-  bool number_integer(std::int64_t) override { return count(); }
-  bool number_unsigned(std::uint64_t) override { return count(); }
-  bool number_float(double) override { return count(); }
+  bool begin_value() override { return count(); }
   bool string(std::string& text) override {
     if (parts == 2) first_text = std::move(text);
     is_text_ = parts == 2;
@@ -40,10 +37,6 @@ class Nested final : public base::JsonHandler {
     if (parts == 1) first_key = std::move(name);
     return count();
   }
-  bool start_object() override { return count(); }
-  bool start_array() override { return count(); }
-  bool end_object() override { return true; }
-  bool end_array() override { return true; }
   [[nodiscard]] bool is_only(const char* name) const { return parts == 3 && is_text_ && first_key == name; }
 
  private:
@@ -114,9 +107,6 @@ class JsonRow final : public base::JsonHandler {
     status_ = add_nested(object_->nested.at(nested_++));
     return status_.has_value();
   }
-  bool end_array() override { return true; }
-  bool start_object() override { return true; }
-  bool end_object() override { return true; }
 
  private:
   // A TEXT column gets a number as it was written.
@@ -171,7 +161,7 @@ class JsonRow final : public base::JsonHandler {
     }
     std::string bytes;
     base::Bytes decoded;
-    if (nested.first_key == "$hex" ? !blob_in(nested.first_text.insert(0, "x'").append("'"), bytes)
+    if (nested.first_key == "$hex" ? !base::decode_blob_literal(nested.first_text.insert(0, "x'").append("'"), bytes)
                                    : !base::decode_base64(nested.first_text, decoded))
       return base::make_error(base::Code::kArgument, cited(text) + " is no blob: expected {\"$blob\":\"<base64>\"}");
     std::string().swap(nested.first_text);  // piece_size_max() leaves no room for a fourth copy

@@ -1,7 +1,6 @@
 // SqlLiterals: writes values as SQL that gives them back exactly, in the sqlite3 shell and in /db/load. One thread.
 #pragma once
 
-#include <string>
 #include <string_view>
 
 #include "base/sqlite_handle.h"

@@ -1,13 +1,13 @@
 // See unistr.h. The escapes are \\, \XXXX, \uXXXX, \+XXXXXX and \UXXXXXXXX, with hexadecimal digits.
 #include "exec/transfer/sql/unistr.h"
 
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/sqlite_handle.h"
+#include "base/text/integer.h"
 #include "base/text/utf8.h"
 #include "vfs/boundary.h"
 
@@ -26,11 +26,9 @@ std::optional<std::string> unescaped(std::string_view text) {
     }
     const std::size_t size = text.starts_with('U') ? 8 : text.starts_with('+') ? 6 : 4;
     if (size != 4 || text.starts_with('u')) text.remove_prefix(1);
-    std::uint32_t point = 0;
-    if (text.size() < size || std::from_chars(text.data(), text.data() + size, point, 16).ptr != text.data() + size ||
-        point > 0x10ffff)
-      return std::nullopt;
-    base::append_utf8(out, point);
+    const auto point = base::parse_integer<std::uint32_t>(text.substr(0, size), 16);
+    if (text.size() < size || !point || *point > 0x10ffff) return std::nullopt;
+    base::append_utf8(out, *point);
     text.remove_prefix(size);
   }
   return out.append(text);

@@ -93,12 +93,14 @@ Json node_json(const NodeView& view, const node::NodeStatus& status, const node:
           {"time_s", std::to_string(took) + "µs"}};
 }
 
-// Of a body {"id": "2"} or {"id": 2}; 0: it is something else.
-base::Result<base::NodeId> id_in(const std::string& text) {
+// Of a body {"id": "2"} or {"id": 2}. `also`: for the error, what else the route takes.
+base::Result<base::NodeId> id_in(const std::string& text, const std::string& also = "") {
   HQL_ASSIGN(body, base::read_json(text, "body"));
   const Json id = body.is_object() ? body.value("id", Json()) : Json();
-  if (id.is_string()) return base::NodeId(std::strtoull(id.get<std::string>().c_str(), nullptr, 10));
-  return base::NodeId(id.is_number_unsigned() ? id.get<std::uint64_t>() : 0);
+  std::uint64_t number = id.is_number_unsigned() ? id.get<std::uint64_t>() : 0;
+  if (id.is_string()) number = std::strtoull(id.get<std::string>().c_str(), nullptr, 10);
+  if (number != 0) return base::NodeId(number);
+  return base::make_error(base::Code::kArgument, "the body must be " + also + "{\"id\": \"<number of a node>\"}");
 }
 
 // As rqlite names them: a learner is a follower there.
@@ -257,12 +259,10 @@ void answer_leader(const NodeView& view, const Request& request, const SharedAns
 }
 
 void answer_remove(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  const auto given = id_in(request.body);
-  if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
-  const base::NodeId id = *given;
-  if (!id) return send_error(*answer, 400, "the body must be {\"id\": \"<number of a node>\"}; nothing was changed");
+  const auto id = id_in(request.body);
+  if (!id) return send_error(*answer, 400, id.error().message + "; nothing was changed");
   const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
-  view.node.change_member({node::MemberAct::kRemove, id, "", "", false}, deadline, [answer](const base::Status& done) {
+  view.node.change_member({node::MemberAct::kRemove, *id, "", "", false}, deadline, [answer](const base::Status& done) {
     if (!done) return send_error(*answer, done.error());
     answer->send(200, kJson, "{}\n");
   });
@@ -282,17 +282,10 @@ void answer_reap(const NodeView&, const Request& request, const SharedAnswer& an
 
 // The body may name the next leader.
 void answer_transfer(const NodeView& view, const Request& request, const SharedAnswer& answer) {
-  base::NodeId to;
-  if (!request.body.empty()) {
-    const auto given = id_in(request.body);
-    if (!given) return send_error(*answer, 400, given.error().message + "; nothing was changed");
-    to = *given;
-    if (!to)
-      return send_error(*answer, 400,
-                        "the body must be empty, or {\"id\": \"<number of a node>\"}; nothing was changed");
-  }
+  const base::Result<base::NodeId> to = request.body.empty() ? base::NodeId() : id_in(request.body, "empty, or ");
+  if (!to) return send_error(*answer, 400, to.error().message + "; nothing was changed");
   const base::Micros deadline = view.node.now() + duration_of(request, "timeout", kTimeout);
-  view.node.transfer_leader(to, deadline, [view, request, answer](const base::Result<base::NodeId>& done) {
+  view.node.transfer_leader(*to, deadline, [view, request, answer](const base::Result<base::NodeId>& done) {
     if (!done) return send_error(*answer, done.error());
     answer_leader(view, request, answer);
   });

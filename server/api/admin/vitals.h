@@ -4,10 +4,8 @@
 // The word of a node is JSON. What is missing or of another type is not known; what is not known here is left alone: nodes may be of other versions.
 #pragma once
 
-#include <atomic>
 #include <deque>
 #include <map>
-#include <memory>
 #include <string>
 
 #include "base/lane.h"

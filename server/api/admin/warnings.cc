@@ -2,7 +2,6 @@
 #include "server/api/admin/warnings.h"
 
 #include <algorithm>
-#include <cstdint>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 

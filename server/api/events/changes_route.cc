@@ -2,8 +2,8 @@
 #include "server/api/events/changes_route.h"
 
 #include <algorithm>
-#include <charconv>
 
+#include "base/text/integer.h"
 #include "exec/submit.h"
 #include "pages/tx.h"
 #include "server/api/events/event_stream.h"
@@ -22,12 +22,11 @@ Result<std::optional<Index>> position_of(const Request& request) {
   std::string text = request.parameter("from");
   if (text.empty()) text = request.header("last-event-id");
   if (text.empty()) return std::optional<Index>();
-  std::uint64_t number = 0;
-  const auto read = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (read.ec != std::errc() || read.ptr != text.data() + text.size())
+  const auto number = base::parse_integer<std::uint64_t>(text);
+  if (!number)
     return base::make_error(Code::kArgument,
                             "from=" + text + " is no position; send the `id` of the last event, or nothing");
-  return std::optional(Index(number));
+  return std::optional(Index(*number));
 }
 
 TableNames names_in(const std::string& list) {

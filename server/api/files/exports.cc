@@ -98,7 +98,7 @@ base::Status check_database(const FileCall& call, const transfer::Supervisor& su
   HQL_ASSIGN(db, transfer::open_place(call.place, SQLITE_OPEN_READONLY, supervisor));
   if (caller.limits().bytes != 0 && !call.request.has("vacuum")) {
     HQL_ASSIGN(size,
-               transfer::number_of(db.get(), "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
+               exec::number_of(db.get(), "SELECT page_count * page_size FROM pragma_page_count, pragma_page_size"));
     HQL_TRY(check_size(caller, static_cast<std::uint64_t>(size)));
   }
   return transfer::check_row_count(std::move(db), caller.limits().rows, supervisor);

@@ -1,10 +1,10 @@
 // Reads the body without a tree of it in memory: the parser calls Reader for each part. kWays says which object or array may be where.
 #include "server/api/hrana/body.h"
 
-#include <charconv>
 #include <utility>
 
 #include "base/text/base64.h"
+#include "base/text/integer.h"
 #include "base/text/json_scan.h"
 #include "base/text/json_writer.h"
 #include "server/api/rqlite/sql_body.h"
@@ -84,14 +84,6 @@ std::optional<Found> find(const std::pair<std::string_view, Found> (&names)[Coun
   return std::nullopt;
 }
 
-std::optional<std::int64_t> integer_in(const std::string& text) {
-  std::int64_t number = 0;
-  const auto end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, number);
-  if (read.ec != std::errc{} || read.ptr != end) return std::nullopt;
-  return number;
-}
-
 // For an error message.
 std::string quoted_start(std::string_view text) {
   constexpr std::size_t kQuotedMax = 100;
@@ -121,7 +113,7 @@ std::optional<Value> value_of(Written written) {
   auto* const text = std::get_if<std::string>(&written.value);
   if (written.type == "integer") {
     if (number != nullptr) return written.value;
-    const auto read = text == nullptr ? std::nullopt : integer_in(*text);
+    const auto read = text == nullptr ? std::nullopt : base::parse_integer<std::int64_t>(*text);
     return read ? std::optional(Value(*read)) : std::nullopt;
   }
   if (written.type == "float") {

@@ -4,7 +4,6 @@
 #include <algorithm>
 #include <cstdint>
 #include <set>
-#include <utility>
 
 #include "exec/rows.h"
 #include "exec/sandbox/sql_outline.h"

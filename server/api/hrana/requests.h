@@ -1,7 +1,6 @@
 // Runs the requests of a client on its stream and writes what they did as the client reads it. On the thread of the stream.
 #pragma once
 
-#include <string>
 #include <vector>
 
 #include "base/result.h"

@@ -132,8 +132,6 @@ void CursorEntries::done(const exec::Done& done) {
   output_.end_object().end_line();
 }
 
-void CursorEntries::failed(const std::string&) {}
-
 void CursorEntries::error(const base::Error& error) {
   begin_entry("step_error").key("step").number(step_).key("error").raw(error_json(error)).end_object().end_line();
 }

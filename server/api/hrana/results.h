@@ -69,7 +69,6 @@ class CursorEntries final : public exec::ResultSink {
   bool row(const std::vector<exec::Cell>& cells) override;
   void done(const exec::Done& done) override;
   // Nothing: the caller calls error().
-  void failed(const std::string& message) override;
   void error(const base::Error& error);
 
  private:

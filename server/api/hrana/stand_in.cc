@@ -3,7 +3,6 @@
 
 #include <cstring>
 
-#include "base/sqlite_handle.h"
 #include "exec/connection.h"
 #include "exec/sandbox/sql_outline.h"
 
@@ -22,10 +21,8 @@ bool sets_something(sqlite3_stmt* statement) {
 
 // The read also gives the transaction its snapshot.
 base::Status check_empty(sqlite3* db) {
-  const base::Compiled any = base::compile(db, "SELECT 1 FROM main.sqlite_master");
-  const int rc = any ? sqlite3_step(any.get()) : SQLITE_ERROR;
-  if (rc == SQLITE_DONE) return {};
-  if (rc != SQLITE_ROW) return exec::last_error(db);
+  HQL_ASSIGN(any, exec::number_of(db, "SELECT 1 FROM main.sqlite_master"));
+  if (any == 0) return {};
   return base::Error{base::Code::kSql, "database is locked", SQLITE_BUSY_SNAPSHOT};
 }
 

@@ -218,9 +218,9 @@ void Stream::choose_level(std::string_view sql) {
 // The schema gets as fresh as reads are, also when `sql` writes.
 base::Status Stream::refresh_schema(std::string_view sql) {
   choose_level("");
-  base::Status refreshed = connection_->refresh_schema();
+  const auto refreshed = connection_->refresh_schema();
   choose_level(sql);
-  return refreshed;
+  return refreshed ? base::ok() : refreshed.error();
 }
 
 // A statement that compiles with an old schema is compiled again when it runs. So the schema is refreshed only where that does not help:

@@ -14,7 +14,6 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "exec/results.h"
-#include "node/node.h"
 #include "server/api/hrana/body.h"
 #include "server/api/hrana/stand_in.h"
 #include "server/http/auth/caller.h"

@@ -204,7 +204,7 @@ bool is_plain_sql(const Request& request) {
 void decode_blob_literals(exec::Statement& statement) {
   for (Value& value : statement.params)
     if (const auto* const text = std::get_if<std::string>(&value))
-      if (auto blob = base::blob_of_literal(trimmed(*text))) value = *std::move(blob);
+      if (exec::Blob blob; base::decode_blob_literal(trimmed(*text), blob.bytes)) value = std::move(blob);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include "server/api/rqlite/sql_results.h"
 
 #include "base/sqlite.h"
+#include "base/text/ascii.h"
 #include "base/text/repeated_keys.h"
 #include "base/text/utf8.h"
 #include "server/api/rqlite/sql_time.h"
@@ -68,9 +69,7 @@ SqlResults::SqlResults(SqlOutput& output, const SqlOptions& options)
 void SqlResults::columns(const std::vector<exec::Column>& columns) {
   columns_ = columns;
   if (options_.associative) number_repeated_names(columns_);
-  for (exec::Column& column : columns_)
-    for (char& letter : column.type)
-      if (letter >= 'A' && letter <= 'Z') letter = static_cast<char>(letter - 'A' + 'a');
+  for (exec::Column& column : columns_) column.type = base::lower_case(std::move(column.type));
   returns_rows_ = true;
   has_rows_ = false;
 }

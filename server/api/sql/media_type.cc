@@ -6,6 +6,8 @@
 #include <string>
 #include <string_view>
 
+#include "base/text/ascii.h"
+
 namespace http {
 namespace {
 
@@ -13,8 +15,7 @@ namespace {
 std::string plain_header(const Request& request, const std::string& name) {
   std::string plain;
   for (const char letter : request.header(name))
-    if (letter != ' ' && letter != '\t')
-      plain += letter >= 'A' && letter <= 'Z' ? static_cast<char>(letter - 'A' + 'a') : letter;
+    if (letter != ' ' && letter != '\t') plain += base::to_lower(letter);
   return plain;
 }
 

@@ -100,8 +100,7 @@ class Maker {
     params_.progress("applying the log");
     auto shared = std::make_shared<cache::State>();
     if (!record.shared.empty()) {
-      const auto loaded = cache::read_file(env_, record.shared, *shared);
-      if (!loaded) return loaded.error();
+      HQL_TRY(cache::read_file(env_, record.shared, *shared));
     }
     auto replay = std::make_unique<Replay>(env_, folder_, record.catalogue, std::move(shared));
     for (const auto& [db, why] : uncopied_) replay->skip(db);

@@ -1,8 +1,6 @@
 // See compactor.h.
 #include "server/backup/log/compactor.h"
 
-#include <algorithm>
-
 #include "server/backup/log/entries.h"
 #include "server/backup/store/download.h"
 

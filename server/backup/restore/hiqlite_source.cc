@@ -5,7 +5,6 @@
 #include <array>
 #include <filesystem>
 #include <system_error>
-#include <vector>
 
 #include "base/os/posix_env.h"
 #include "exec/hiqlite_files/encrypted_header.h"

@@ -2,7 +2,8 @@
 #include "server/backup/s3/s3_range.h"
 
 #include <algorithm>
-#include <charconv>
+
+#include "base/text/integer.h"
 
 namespace backup {
 namespace {
@@ -21,23 +22,16 @@ std::optional<ContentRange> parse_content_range(std::string_view text) {
   const std::size_t dash = text.find('-');
   const std::size_t slash = text.find('/', dash);
   if (!text.starts_with(kUnit) || slash == std::string_view::npos) return std::nullopt;
-  const auto first = parse_count(text.substr(kUnit.size(), dash - kUnit.size()));
-  const auto last = parse_count(text.substr(dash + 1, slash - dash - 1));
+  const auto first = base::parse_integer<std::uint64_t>(text.substr(kUnit.size(), dash - kUnit.size()));
+  const auto last = base::parse_integer<std::uint64_t>(text.substr(dash + 1, slash - dash - 1));
   if (!first || !last || *last < *first || *last > kOffsetMax) return std::nullopt;
-  const auto total = text.substr(slash + 1) == "*" ? *last + 1 : parse_count(text.substr(slash + 1));
+  const auto total =
+      text.substr(slash + 1) == "*" ? *last + 1 : base::parse_integer<std::uint64_t>(text.substr(slash + 1));
   if (!total) return std::nullopt;
   return ContentRange{*first, *last + 1, *total};
 }
 
 }  // namespace
-
-std::optional<std::uint64_t> parse_count(std::string_view text) {
-  std::uint64_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto read = std::from_chars(text.data(), end, count);
-  if (read.ec != std::errc() || read.ptr != end) return std::nullopt;
-  return count;
-}
 
 RangeReceiver::RangeReceiver(std::uint64_t offset, std::size_t length)
     : offset_(std::min(offset, kOffsetMax - 1)), length_(std::min<std::uint64_t>(length, kOffsetMax - offset_)) {
@@ -57,7 +51,8 @@ base::Status RangeReceiver::start(const net::HttpAnswer& head) {
   to_skip_ = offset_;
   const std::string given = head.header("content-range");
   if (head.status == 200 && given.empty()) {
-    if (const auto total = parse_count(head.header("content-length"))) announced_ = within(*total);
+    if (const auto total = base::parse_integer<std::uint64_t>(head.header("content-length")))
+      announced_ = within(*total);
   } else {
     const auto range = parse_content_range(given);
     if (!range || range->first > offset_ || range->end < offset_ + within(range->total))

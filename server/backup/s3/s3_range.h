@@ -35,7 +35,4 @@ class RangeReceiver final : public net::HttpReceiver {
   base::Bytes bytes_;
 };
 
-// Nothing unless all of `text` is one decimal number.
-std::optional<std::uint64_t> parse_count(std::string_view text);
-
 }  // namespace backup

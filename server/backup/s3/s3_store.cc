@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text/integer.h"
 #include "node/config/config.h"
 #include "server/backup/s3/s3_client.h"
 #include "server/backup/s3/s3_range.h"
@@ -67,7 +68,7 @@ class S3Store final : public Store {
     for (const Xml& object : page.children) {
       if (object.name != "Contents") continue;
       const std::string& key = object["Key"].text;
-      const auto size = parse_count(object["Size"].text);
+      const auto size = base::parse_integer<std::uint64_t>(object["Size"].text);
       if (key.empty() || !size) return client_->unexpected(call, "Key and Size for each object");
       if (key.starts_with(call.query.at("prefix")) && key.size() > client_->prefix().size())
         found.push_back({key.substr(client_->prefix().size()), *size});

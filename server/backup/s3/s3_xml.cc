@@ -2,10 +2,10 @@
 #include "server/backup/s3/s3_xml.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <utility>
 
+#include "base/text/integer.h"
 #include "base/text/utf8.h"
 
 namespace backup {
@@ -27,11 +27,9 @@ bool append_entity(std::string_view entity, std::string& out) {
   if (!entity.starts_with('#')) return false;
   const bool is_hex = entity.starts_with("#x");
   entity.remove_prefix(is_hex ? 2 : 1);
-  std::uint32_t point = 0;
-  const char* const end = entity.data() + entity.size();
-  const auto read = std::from_chars(entity.data(), end, point, is_hex ? 16 : 10);
-  if (read.ec != std::errc() || read.ptr != end || point > 0x10FFFF) return false;
-  base::append_utf8(out, point);
+  const auto point = base::parse_integer<std::uint32_t>(entity, is_hex ? 16 : 10);
+  if (!point || *point > 0x10FFFF) return false;
+  base::append_utf8(out, *point);
   return true;
 }
 

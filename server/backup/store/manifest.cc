@@ -1,7 +1,6 @@
 // See manifest.h.
 #include "server/backup/store/manifest.h"
 
-#include <bit>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 

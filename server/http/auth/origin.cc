@@ -1,8 +1,6 @@
 // Which web pages may ask; see server/http/auth/origin.h.
 #include "server/http/auth/origin.h"
 
-#include <algorithm>
-
 #include "base/text/ascii.h"
 #include "net/address.h"
 

@@ -4,12 +4,12 @@
 #include "server/http/auth/sessions.h"
 
 #include <algorithm>
-#include <charconv>
 #include <string_view>
 #include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/hex.h"
+#include "base/text/integer.h"
 
 namespace http {
 namespace {
@@ -17,18 +17,11 @@ namespace {
 constexpr std::size_t kNumber = 16;
 constexpr std::size_t kTokenMax = 4096;
 
-std::optional<std::uint64_t> number_in(std::string_view digits) {
-  std::uint64_t number = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), number, 16);
-  if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return number;
-}
-
 std::optional<std::string> text_in(std::string_view digits) {
   std::string out;
   if (digits.size() % 2 != 0) return std::nullopt;
   for (std::size_t at = 0; at < digits.size(); at += 2) {
-    const auto letter = number_in(digits.substr(at, 2));
+    const auto letter = base::parse_integer<std::uint64_t>(digits.substr(at, 2), 16);
     if (!letter) return std::nullopt;
     out += static_cast<char>(*letter);
   }
@@ -70,8 +63,8 @@ std::optional<Session> Sessions::find(const std::string& token, const PasswordOf
   const std::size_t at = token.rfind('.');
   if (at == std::string::npos || token.size() > kTokenMax || at < 3 * (kNumber + 1)) return std::nullopt;
   const std::string text = token.substr(0, at);
-  const auto begun = number_in(std::string_view(text).substr(kNumber + 1, kNumber));
-  const auto until = number_in(std::string_view(text).substr(2 * (kNumber + 1), kNumber));
+  const auto begun = base::parse_integer<std::uint64_t>(std::string_view(text).substr(kNumber + 1, kNumber), 16);
+  const auto until = base::parse_integer<std::uint64_t>(std::string_view(text).substr(2 * (kNumber + 1), kNumber), 16);
   const auto user = text_in(std::string_view(text).substr(3 * (kNumber + 1)));
   if (!begun || !until || !user) return std::nullopt;
   const auto password = password_of(*user);

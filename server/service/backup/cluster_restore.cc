@@ -316,8 +316,7 @@ Status ClusterRestore::write_databases() {
   for (const auto& [name, path] : restored.files) {
     HQL_TRY(is_newest());
     site_.restoring.say("writing " + name);
-    const auto pages = exec::import_file(path, name, config.node_id);
-    if (!pages) return pages.error();
+    HQL_TRY(exec::import_file(path, name, config.node_id));
     HQL_TRY(base::posix_env().remove(path));
   }
   HQL_TRY(is_newest());
@@ -341,8 +340,7 @@ Status ClusterRestore::write_shared(const cache::State& shared) {
   std::vector<backup::Answer<cache::Applied>> sent;
   const auto settle = [&]() -> Status {
     for (backup::Answer<cache::Applied>& each : sent) {
-      const auto applied = each.wait(site_.stopping);
-      if (!applied) return applied.error();
+      HQL_TRY(each.wait(site_.stopping));
     }
     sent.clear();
     return {};
