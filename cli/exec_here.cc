@@ -29,15 +29,14 @@ constexpr int kInstructionsPerLook = 10'000;
 
 // What a text uses.
 struct Uses {
-  bool calls = false;            // a scalar hql_* function
-  bool calls_read = false;       // one that reads replicated state
+  bool calls = false;  // a scalar hql_* function
+  std::set<std::string> functions;
   std::set<std::string> tables;  // also views, table-valued functions and the names of WITH
 
   void note(const exec::Sandbox::Action& action) {
     if (action.code == SQLITE_READ) tables.insert(action.one);
     if (action.code == SQLITE_PRAGMA) tables.insert("pragma_");
-    for (const char* const name : {"hql_cache_get", "hql_cache_ttl", "hql_counter_get", "hql_export"})
-      calls_read = calls_read || (action.code == SQLITE_FUNCTION && ::strcasecmp(action.two, name) == 0);
+    if (action.code == SQLITE_FUNCTION) functions.insert(action.two);  // as it was registered
     // hql_start() would begin a second node, in this process.
     calls = calls || (action.code == SQLITE_FUNCTION && ::strncasecmp(action.two, "hql_", 4) == 0 &&
                       ::strcasecmp(action.two, "hql_start") != 0);
@@ -49,8 +48,12 @@ struct Uses {
         if (::strncasecmp(table.c_str(), each.data(), each.size()) == 0) return true;
     return false;
   }
+  [[nodiscard]] bool calls_any(std::initializer_list<const char*> names) const {
+    return std::any_of(names.begin(), names.end(), [this](const char* name) { return functions.contains(name); });
+  }
+
   [[nodiscard]] bool reads_shared_state() const {
-    return calls_read ||
+    return calls_any({"hql_cache_get", "hql_cache_ttl", "hql_counter_get", "hql_export"}) ||
            reads({"hql_members", "hql_databases", "hql_cache", "hql_counters", "hql_locks", "hql_topics"});
   }
 
@@ -72,6 +75,8 @@ base::Result<base::Connection> attach(const node::Config& config, const std::str
   const std::string timeout = timeout_ms ? ",\"timeout_ms\":" + std::to_string(*timeout_ms) : "";
   const std::string remote = "SELECT hql_remote('unix:' || ?1, '{\"db\":\"" + name + "\"" + timeout + "}')";
   HQL_TRY(ask_sql(db.get(), remote.c_str(), config.data_dir));
+  // A launcher warns of a program that closes the file without having opened its -shm (cli/run/node_file_use.h).
+  static_cast<void>(ask_sql(db.get(), "PRAGMA schema_version"));
   return std::move(db);
 }
 
@@ -173,6 +178,9 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
   if (reads_database) HQL_TRY(compile());
   if (!statements || !runs_here()) return not_here;  // the node tells what is wrong
   if (!fresh) std::fprintf(stderr, "warning: this node's view may be out of date: %s\n", fresh.error().message.c_str());
+  // These write with plain SQL, which would wait commit_timeout_ms for a quorum.
+  if (timeout_ms && uses.calls_any({"hql_migrate", "hql_import"}))
+    HQL_TRY(asker(config, limit_ms)({.op = rpc::Op::kBarrier, .timeout_ms = static_cast<std::uint32_t>(limit_ms)}));
   // A function such as hql_backup() takes the time that it needs.
   if (timeout_ms || !uses.calls) deadline = base::now() + limit_ms * base::kMillisecond;
   const auto interrupter = exec::set_progress_handler(

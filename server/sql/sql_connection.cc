@@ -171,11 +171,12 @@ base::Status SqlConnection::run(const exec::Statement& source, exec::ResultSink&
   exec::TextValues values(source);
   exec::ResultSink ignored;
   bool told = false;
-  HQL_TRY(for_each_read(source.sql, [&](sqlite3_stmt* statement, std::string_view rest) -> base::Status {
+  const auto run_one = [&](sqlite3_stmt* statement, std::string_view rest) -> base::Status {
     HQL_TRY(values.bind(statement, rest));
     told = exec::is_blank(rest);
     return step(statement, told ? sink : ignored, names);
-  }));
+  };
+  HQL_TRY(for_each_read(source.sql, run_one));
   if (!told) sink.done({});  // a comment
   return {};
 }
