@@ -146,15 +146,16 @@ TEST_F(Local, ClientThatGoes_IsToldByItsNumber) {
   EXPECT_EQ(*ask(*stays, "who"), staying);
 }
 
-TEST_F(Local, RequestSentWhileAnotherWaits_HasNoReplyOfItsOwn) {
+TEST_F(Local, RequestSentWhileAnotherWaits_EachGetsItsReply) {
   serve(path_);
   auto one = client();
-  const auto release_it = [sent = false]() mutable {
-    return std::exchange(sent, true) ? base::Bytes() : base::copy_of(base::view_of("release"));
-  };
-  const auto reply = one->call(base::view_of("hold:x"), 20000, release_it);
-  ASSERT_TRUE(reply) << base::to_string(reply.error());
-  EXPECT_EQ(base::text_of(*reply), "x");
+  const auto held = one->send(base::view_of("hold:x"), 20000);
+  const auto released = one->send(base::view_of("release"), 20000);
+  ASSERT_TRUE(held && released);
+  EXPECT_TRUE(one->take(*released, 20000).has_value());
+  const auto reply = one->take(*held, 20000);
+  ASSERT_TRUE(reply && *reply);
+  EXPECT_EQ(base::text_of(**reply), "x");
   EXPECT_EQ(*ask(*one, "echo:next"), "next");
 }
 
