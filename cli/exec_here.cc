@@ -1,5 +1,5 @@
 // exec: SQL about the node. It runs in this process, over the node's own file, so it needs no quorum and no thread of the node.
-// That is SQL which calls scalar hql_* functions or hql_query(), or which reads hql_* tables and nothing of the database.
+// That is SQL which calls scalar hql_* functions, or which reads hql_* tables and nothing of the database.
 #include <strings.h>
 #include <unistd.h>
 
@@ -166,8 +166,7 @@ base::Result<std::optional<std::string>> exec_here(const node::Config& config, c
     return {};
   };
   const auto runs_here = [&] {
-    return !statements->empty() &&
-           (uses.calls || uses.reads({"hql_query"}) || (uses.reads({"hql_"}) && !uses.reads_database(sandbox->db())));
+    return !statements->empty() && (uses.calls || (uses.reads({"hql_"}) && !uses.reads_database(sandbox->db())));
   };
   HQL_TRY(compile());
   if (statements && !runs_here()) return not_here;

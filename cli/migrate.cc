@@ -24,7 +24,7 @@ base::Result<std::string> apply_folder(const std::string& database, const std::s
 
 int failed(const base::Error& error) {
   std::fprintf(stderr, "%s\n", base::to_string(error).c_str());
-  return exit_code(error.code);
+  return kFailed;
 }
 
 }  // namespace

@@ -16,6 +16,7 @@ using base::now;
 constexpr Micros kPause = 20 * base::kMillisecond;  // an owner that ends may still accept a connection
 constexpr Micros kPauseBetweenDials = 100 * base::kMillisecond;
 constexpr Micros kNotableDelay = 250 * base::kMillisecond;  // until then the node gets the timeout as it was given
+constexpr Micros kAttemptMin = 250 * base::kMillisecond;    // with less, a write would end with an unknown outcome
 
 }  // namespace
 
@@ -65,14 +66,15 @@ void Exchange::send(Micros until) {
   auto connected = session_.connect(client_, deadline_);
   if (!connected) return not_sent(connected.error());
   connection_ = std::move(*connected);
+  const Micros attempt_end = std::max(deadline_, now() + kAttemptMin);
   const rpc::Effect effect = rpc::operation(call_.op).effect;
   const bool reads = effect == rpc::Effect::kReads || effect == rpc::Effect::kReadsCaches;
-  if (const auto ready = reads ? connection_->catch_up(call_, deadline_) : prepare_recovery(); !ready)
+  if (const auto ready = reads ? connection_->catch_up(call_, attempt_end) : prepare_recovery(attempt_end); !ready)
     return not_sent(ready.error());
   if (state_ == State::kDone) return;
   if (lost_ && now() >= silent_at_) return give_up(*lost_);  // the cluster may soon forget the key
   if (now() - began_ >= kNotableDelay) {
-    call_.timeout_ms = std::min(call_.timeout_ms, std::max<std::uint32_t>(1, ms_until(deadline_)));
+    call_.timeout_ms = std::min(call_.timeout_ms, std::max<std::uint32_t>(1, ms_until(attempt_end)));
     call_.wait_ms = std::min(call_.wait_ms, ms_until(deadline_));
   }
   const auto id = connection_->send(call_, silent_at_);

@@ -48,7 +48,7 @@ class Exchange {
   [[nodiscard]] bool may_repeat() const;
 
   // lost_writes.cc. Either may end the attempt.
-  base::Status prepare_recovery();
+  base::Status prepare_recovery(base::Micros deadline);
   void recover(const base::Error& error);
 
   Client& client_;

@@ -29,18 +29,18 @@ base::Result<std::optional<base::Bytes>> kept_answer(Connection& node, const rpc
 
 }  // namespace
 
-base::Status Exchange::prepare_recovery() {
+base::Status Exchange::prepare_recovery(base::Micros deadline) {
   if (client_.traits().transport != Transport::kSocket || !client_.traits().fails_over || is_submitted_) return {};
   if (call_.op == Op::kApply || call_.op == Op::kApplyReserved) {
     CHECK(!lost_);
-    const Reply ticket = connection_->ask({.op = Op::kReserveCommand, .timeout_ms = ms_until(deadline_)});
+    const Reply ticket = connection_->ask({.op = Op::kReserveCommand, .timeout_ms = ms_until(deadline)});
     if (!ticket && !is_older_node(ticket.error())) return ticket.error();
     call_.op = ticket ? Op::kApplyReserved : Op::kApply;
     if (ticket) call_.key = base::text_of(*ticket);
   }
   // Only an owner that serves, and has the whole log, can tell.
   if (lost_ && (call_.op == Op::kFindCommand || call_.op == Op::kDrop))
-    HQL_TRY(connection_->ask({.op = Op::kBarrier, .timeout_ms = ms_until(deadline_)}));
+    HQL_TRY(connection_->ask({.op = Op::kBarrier, .timeout_ms = ms_until(deadline)}));
   if (call_.op != Op::kDrop) return {};
   // A drop names the id of its database. So a first attempt that comes late finds it gone, and does no harm.
   HQL_ASSIGN(id, listed_id(*connection_, call_.text));

@@ -20,6 +20,7 @@ using Io = net::ClientSocket::Io;
 
 constexpr Micros kDialMax = 3 * base::kSecond;  // for one address; the next one may answer
 constexpr Micros kDialMin = base::kSecond;      // also for a call that does not want to wait, such as hql_poll(0)
+constexpr std::uint32_t kLogEndMs = 1000;
 
 void raise_to(std::atomic<std::uint64_t>& value, std::uint64_t least) {
   for (std::uint64_t known = value; known < least && !value.compare_exchange_weak(known, least);) continue;
@@ -85,6 +86,8 @@ class Remote::NodeConnection final : public SocketConnection {
   std::optional<Reply> receive(std::uint64_t id, Op op, Micros until) override {
     auto received = SocketConnection::receive(id, op, until);
     if (received && failed_with(*received, Code::kCommitted)) ++writes_->unindexed;
+    if (received && failed_with(*received, Code::kTimeout) && (op == Op::kWaitIndex || op == Op::kQuery))
+      forget_lost_writes();
     if (!received || !*received) return received;
     base::Bytes& reply = **received;
     std::optional<base::Index> index;
@@ -121,6 +124,15 @@ class Remote::NodeConnection final : public SocketConnection {
   }
 
  private:
+  // A forced reconfiguration can lose acknowledged writes. If a quorum says that the log ends before them, no later read waits for them.
+  void forget_lost_writes() {
+    std::uint64_t index = writes_->index;
+    if (node_->index >= index) return;
+    const Reply reply = ask({.op = Op::kBarrier, .timeout_ms = kLogEndMs});
+    if (const auto end = reply ? rpc::decode_number(*reply) : reply.error(); end && *end < index)
+      writes_->index.compare_exchange_strong(index, *end);
+  }
+
   const std::size_t address_;
   const std::shared_ptr<Node> node_;
   const std::shared_ptr<Writes> writes_;

@@ -237,7 +237,7 @@ Status fn_remote(Invocation& call) {
     const std::size_t known = (database ? 1U : 0U) + (timeout_ms ? 1U : 0U);
     if ((known == 0 || known != options.size()) && options != explains && options != runs && options != later)
       return base::make_error(Code::kArgument, "hql_remote(): options " + text + ": known is " +
-                                                   base::dump_json(explains) +
+                                                   base::dump_json(explains) + ", or " + base::dump_json(later) +
                                                    ", or \"db\" (a name) and \"timeout_ms\" (1..86400000)");
   }
   if (!address.starts_with("unix:"))

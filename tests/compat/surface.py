@@ -117,7 +117,7 @@ class Surface:
             listener.listen()
             threading.Thread(target=answer, args=(listener,), daemon=True).start()
             for number in ERROR_NUMBERS:
-                done = self.run("status", "--data-dir", "errors")
+                done = self.run("exec", "--data-dir", "errors", "DELETE FROM t")  # only a write can have an unknown outcome
                 named = re.match(r"hiqlite: (HQL_\w+): ", done.stderr)
                 if not named:  # SQLite's own errors have no name of ours
                     continue

@@ -30,7 +30,7 @@ HOST = ["/usr/bin/python3", "-S", str(Path(__file__).with_name("sql_host.py"))]
 OVER_HTTP = (*HTTP, "route")
 CLI = ("exec", "shell", "command")
 # Cells that release 0.4 gets wrong by itself: as the client, or as a node that lags.
-WRONG_IN_OLD_CLIENT = {("exec", "migrate"), ("exec", "query")}
+WRONG_IN_OLD_CLIENT = {("exec", "migrate")}
 WRONG_IN_OLD_LAGGING_NODE = {"drop_database"}
 
 

@@ -105,7 +105,8 @@ OPERATIONS = [
 
     Operation("SELECT", QUERY, (*ON_NODE, *HTTP), COUNT, setup=INSERT),
     Operation("SELECT with a function", QUERY, (*ON_NODE, *HTTP), f"SELECT ({COUNT}) + coalesce(hql_counter_get('none'), 0)", setup=INSERT),
-    Operation("query", QUERY, LIBRARY, "SELECT count(*) FROM hql_query('SELECT k FROM t WHERE k = ?', json_array('$k'))", setup=INSERT),
+    Operation("query", QUERY, (*WITH_FILES, "remote"), "SELECT count(*) FROM hql_query('SELECT k FROM t WHERE k = ?', json_array('$k'))",
+              setup=INSERT),
     Operation("forwarded SELECT", QUERY, LIBRARY, "SELECT hql_execute_returning('SELECT k FROM t WHERE k = ?', '$k') ->> '$[0].k'", "$k", INSERT),
     Operation("request SELECT", QUERY, ("route",), f'POST /db/request?db=$db ["{COUNT}"]', r".*\[\[1]].*", INSERT),
     Operation("export", QUERY, ("command",), "export --db $db --table t", ".*$k.*", INSERT),

@@ -71,4 +71,24 @@ def new_cluster(workspace):
     cluster.stop()
 
 
-SCENES = scenes(slow=(partition, silent_address, new_cluster))
+def shorter_log(workspace):
+    """The same cluster has lost the client's last writes. A read says so, and later reads work."""
+    cluster = Cluster(workspace, 1, STEADY).start().wait_healthy()
+    data_dir = cluster.servers[0].data_dir
+    cluster.stop()
+    shutil.copytree(data_dir, data_dir + ".old")
+    cluster.start().wait_healthy()
+    client = client_of(workspace, [api_port(cluster, 1)], timeout_ms=5000)
+    for value in range(100):
+        client.ask("SELECT hql_cache_put('c', 'k', ?)", value)
+    cluster.stop()
+    shutil.rmtree(data_dir)
+    shutil.move(data_dir + ".old", data_dir)
+    cluster.start().wait_healthy()
+    assert "HQL_TIMEOUT" in error_of(client, GET)
+    assert client.ask(GET) == [[None]]
+    client.end()
+    cluster.stop()
+
+
+SCENES = scenes(slow=(shorter_log, partition, silent_address, new_cluster))
