@@ -35,7 +35,7 @@ Reply Connection::ask(const rpc::Call& call) {
 
 Reply Client::ask(rpc::Call call, std::uint32_t timeout_ms) {
   CHECK(rpc::operation(call.op).repeat != rpc::Repeat::kReconnected);
-  Session session;
+  Session session(take_idle());
   Reply reply = Exchange(*this, session, std::move(call), timeout_ms).wait();
   if (session.connection() == nullptr || traits_.transport == Transport::kInProcess) return reply;
   // The node may be on the small side of a partition.
@@ -61,17 +61,13 @@ rpc::Call Client::execute_call(std::string database, exec::Request& request, std
   return call;
 }
 
-base::Result<SharedConnection> Client::take_connection(base::Micros deadline) {
-  while (true) {
-    base::MutexLock lock(mutex_);
-    if (idle_.empty()) break;
-    Idle idle = std::move(idle_.back());
-    idle_.pop_back();
-    lock.unlock();
-    // A write to a node that has gone would have an unknown outcome.
-    if (base::now() - idle.since < kIdleMax && idle.connection->probe()) return std::move(idle.connection);
-  }
-  return connect(deadline);
+SharedConnection Client::take_idle() {
+  const base::MutexLock lock(mutex_);
+  if (!idle_.empty() && base::now() - idle_.back().since >= kIdleMax) idle_.clear();
+  if (idle_.empty()) return nullptr;
+  SharedConnection last = std::move(idle_.back().connection);
+  idle_.pop_back();
+  return last;
 }
 
 void Client::keep_idle(SharedConnection connection) {
@@ -100,7 +96,7 @@ rpc::AskNode socket_asker(const std::string& data_dir, std::uint32_t timeout_ms,
 base::Result<SharedConnection> Session::connect(Client& client, base::Micros deadline) {
   if (connection_ != nullptr && connection_->probe()) return connection_;
   disconnect();
-  HQL_ASSIGN(taken, client.take_connection(deadline));
+  HQL_ASSIGN(taken, client.connect(deadline));
   return connection_ = std::move(taken);
 }
 

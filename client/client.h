@@ -34,8 +34,8 @@ class Client {
   // The log index of its last write, if its next node may lack that.
   [[nodiscard]] virtual base::Index seen() const { return {}; }
 
-  // An idle connection, or a new one. kNotStarted: there is no node now.
-  base::Result<SharedConnection> take_connection(base::Micros deadline);
+  // Tries once. kNotStarted: there is no node now.
+  virtual base::Result<SharedConnection> connect(base::Micros deadline) = 0;
   // The node of that connection is of no use for now.
   virtual void avoid(const Connection& /*connection*/) { close_idle(); }
   void close_idle();
@@ -43,7 +43,6 @@ class Client {
   [[nodiscard]] virtual base::Error no_node(const base::Error& last) const { return last; }
 
  protected:
-  virtual base::Result<SharedConnection> connect(base::Micros deadline) = 0;  // tries once
   void keep_idle(SharedConnection connection);
 
  private:
@@ -51,6 +50,8 @@ class Client {
     SharedConnection connection;
     base::Micros since = 0;
   };
+  SharedConnection take_idle();  // null: there is none
+
   const Traits traits_;
   base::Mutex mutex_;
   std::vector<Idle> idle_ GUARDED_BY(mutex_);  // to connect and to close takes a third of the time of a short call
@@ -62,8 +63,6 @@ class SocketClient : public Client {
   explicit SocketClient(std::string data_dir, base::Micros grace = kGrace)
       : Client({Transport::kSocket, std::move(data_dir), false, grace}) {}
   using Client::Client;
-
- protected:
   base::Result<SharedConnection> connect(base::Micros deadline) override;
 };
 
@@ -73,6 +72,9 @@ rpc::AskNode socket_asker(const std::string& data_dir, std::uint32_t timeout_ms,
 // Calls that share one connection for as long as it lasts: for locks, for topics, and for writes in order. One thread at a time.
 class Session {
  public:
+  Session() = default;
+  explicit Session(SharedConnection idle) : connection_(std::move(idle)) {}
+  // Replaces a connection whose node has gone: a write on it would have an unknown outcome.
   base::Result<SharedConnection> connect(Client& client, base::Micros deadline);
   [[nodiscard]] const SharedConnection& connection() const { return connection_; }  // may be null
   void disconnect();

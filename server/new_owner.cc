@@ -81,7 +81,7 @@ void look_at_owner(OwnerWatch watch) {
                      (why.empty() ? "`hiqlite serve` does not stay up; run it by hand to see why" : why));
     }
   }
-  if (!missing && watch.starts > 0 && client::SocketClient(watch.place.data_dir).take_connection(0)) watch.starts = 0;
+  if (!missing && watch.starts > 0 && client::SocketClient(watch.place.data_dir).connect(0)) watch.starts = 0;
   watch.missed = missing;
   watch.each_time();
   watch.lane.post_at(base::now() + kWatchEvery, [watch] { look_at_owner(watch); });

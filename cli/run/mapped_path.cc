@@ -225,7 +225,7 @@ bool maps(const MappedPath& mapped, const std::string& database) {
 base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths,
                                 vfs::Purpose purpose) {
   // One connection: a node that restarts between the calls may not have the whole list yet.
-  HQL_ASSIGN(line, client::SocketClient(data_dir).take_connection(0));
+  HQL_ASSIGN(line, client::SocketClient(data_dir).connect(0));
   const rpc::AskNode ask = client::adapting(*line);
   // The list of databases is complete only when absence can be known.
   if (paths.back().is_pattern())
