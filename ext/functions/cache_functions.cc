@@ -22,9 +22,9 @@ struct Name {
 };
 // The answers of others are no cache.
 Result<std::string> cache_of(const Invocation& call) {
-  HQL_ASSIGN(cache, call.text(0, "cache"));
-  if (cache::is_answers(cache)) return base::make_error(base::Code::kArgument, "this name of a cache is taken");
-  return std::move(cache);
+  auto name = call.text(0, "cache");
+  if (name && cache::is_answers(*name)) name = base::make_error(base::Code::kArgument, "this name of a cache is taken");
+  return name;
 }
 Result<Name> name_of(const Invocation& call) {
   HQL_ASSIGN(cache, cache_of(call));
@@ -100,27 +100,28 @@ Status fn_cache_put(Invocation& call) {
 
 // hql_cache_get(cache, key) -> value; NULL: a miss
 Status fn_cache_get(Invocation& call) {
-  HQL_ASSIGN(name, name_of(call));
+  HQL_ASSIGN(name, cache_of(call));  // the moves of name_of() would show in the time of a hit
+  HQL_ASSIGN(key, call.text(1, "key"));
   Caller& caller = call.caller();
   HQL_ASSIGN(state, caller.fresh_state());
-  const auto here = read_here(state, {name.cache, name.key});
+  const auto here = read_here(state, {name, key});
   if (!here) {
-    HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCacheGet, .text = name.cache, .key = name.key}));
+    HQL_ASSIGN(reply, caller.read_shared({.op = rpc::Op::kCacheGet, .text = name, .key = key}));
     HQL_ASSIGN(found, rpc::decode_found(reply));
     if (base::is_null(found.value)) {
-      caller.missed(name.cache, name.key, found.seen);
+      caller.missed(name, key, found.seen);
     } else {
-      caller.misses().take(name.cache, name.key, 0);
+      caller.misses().take(name, key, 0);
     }
     return call.give(found.value);
   }
   const cache::SharedEntry& entry = *here;
-  state->caches().count_read(name.cache, entry);
+  state->caches().count_read(name, entry);
   if (entry != nullptr) {
-    caller.misses().take(name.cache, name.key, 0);
+    caller.misses().take(name, key, 0);
     return call.give(entry->value);
   }
-  caller.missed(name.cache, name.key, {});
+  caller.missed(name, key, {});
   return {};
 }
 

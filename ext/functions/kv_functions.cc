@@ -22,9 +22,9 @@ using base::Status;
 
 // A zero byte divides a key from the version of a sibling.
 Result<std::string> key_of(const Invocation& call) {
-  HQL_ASSIGN(key, call.text(0, "key"));
-  if (kv::is_sibling(key)) return base::make_error(Code::kArgument, "the key has a zero byte in it");
-  return std::move(key);
+  auto key = call.text(0, "key");
+  if (key && kv::is_sibling(*key)) key = base::make_error(Code::kArgument, "the key has a zero byte in it");
+  return key;
 }
 
 // --- options -----------------------------------------------------------------------------------------------------------------
@@ -87,7 +87,7 @@ Result<rpc::KvRequest> options_of(const Invocation& call, int position, std::ini
 // --- functions ---------------------------------------------------------------------------------------------------------------
 
 Status store_entry(Invocation& call, const std::string& key, rpc::KvRequest request) {
-  const auto owned = call.target().owned.lock();
+  const auto owned = call.caller().target()->owned.lock();
   if (owned == nullptr) return call.give_number({.op = rpc::Op::kKvPut, .request = rpc::encode(request), .key = key});
   const auto future = std::make_shared<base::Future<Result<kv::Outcome>>>();
   const auto finish = [future](Result<kv::Outcome> outcome) { future->set(std::move(outcome)); };
