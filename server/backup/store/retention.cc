@@ -35,8 +35,9 @@ const StoredBackup* old_one_needed(const History& history, base::Micros before) 
   for (const StoredBackup& each : history.backups)
     if (each.taken < before && (old == nullptr || each.defect.empty() || !old->defect.empty())) old = &each;
   if (old == nullptr) return nullptr;
-  const bool is_base = history.log_end() > old->index();
   const auto replaces = [&](const StoredBackup& each) {
+    // After a step of the clock, a later backup of the same index has a later time. Only the old one serves the time between.
+    const bool is_base = history.log_end() > old->index() || each.index() == old->index();
     return each.taken >= before && each.defect.empty() && each.index() >= old->index() &&
            (!is_base || each.manifest.made <= before);
   };

@@ -11,6 +11,16 @@ using Retention = Stored;
 using Plan = Stored;
 using Clusters = Stored;
 
+TEST_F(Stored, ClockSteppedBetweenBackupsOfOneIndex_TheTimeBetweenStaysRestorable) {
+  backup(1, 30, 10);
+  backup(1, 2, 10);
+  EXPECT_EQ(*remove_older(24), 0);
+  EXPECT_TRUE(plan(12));
+  backup(1, 1, 10, 29);  // this one knows that nothing was written since the first
+  EXPECT_EQ(*remove_older(24), 1);
+  EXPECT_TRUE(plan(12));
+}
+
 TEST_F(Retention, OldOnesGo) {
   backup(1, 300, 5);
   const std::string lost = backup(1, 200, 10);
