@@ -50,6 +50,7 @@ def retention(server, put, has):
     for key in ours + foreign:
         put(key, "x")
     put(f"full/{OLD}/manifest.json", json.dumps({**manifest, "id": OLD, "made_us": 1}))
+    server.execute("INSERT INTO t VALUES (1)")  # beside backups of its own index, the old one would still serve the time up to them
     server.run("backup")
     assert server.status()["backup"]["error"] == ""
     assert not [key for key in [*ours, f"full/{OLD}/manifest.json"] if has(key)]
