@@ -3,7 +3,7 @@ hql_library(node
   SOURCES
     driver.cc health.cc inboxes.cc key_values.cc lifecycle.cc lock_keeper.cc node_calls.cc node_impl.cc node_peers.cc rooms.cc shutdown.cc site.cc
     status_board.cc
-    apply/apply_queue.cc apply/databases.cc apply/ledger.cc apply/lookups.cc apply/pending_data.cc apply/reads.cc
+    apply/apply_queue.cc apply/databases.cc apply/install.cc apply/ledger.cc apply/lookups.cc apply/pending_data.cc apply/reads.cc
     cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
     cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/older_cluster.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
