@@ -20,6 +20,7 @@ namespace pages {
 // than the memory, so nobody has all of them at once. Any thread; `done` is called once, on the loop lane.
 using PartsDone = std::function<void(base::Result<std::vector<base::SharedBytes>>)>;
 using ReadParts = std::function<void(std::uint32_t first, PartsDone done)>;
+using StageDone = std::function<void(base::Result<std::uint32_t>)>;
 
 // A transaction to publish. Its entries are as in the log.
 struct PublishJob {
@@ -86,13 +87,22 @@ class DatabaseImage {
   // Errors: kDiverged (the old image or digest_after is wrong;
   // nothing was published), kIo, kFull (the node tries again later).
   virtual void publish(PublishJob job, std::function<void(base::Status)> done) = 0;
+  // Writes the frames of a committed TxPart entry, without a commit mark. publish() of that chain goes on behind them; any other write
+  // discards them. Call it while nothing is to be published, and only after `done` of the call before.
+  // `done` gets how many parts of that chain are staged. A part other than the next one is ignored.
+  // kBusy: try again. After any other error nothing is staged, and publish() does all the work.
+  virtual void stage(const base::SharedBytes& /*part*/, const StageDone& done) {
+    done(base::make_error(base::Code::kRefused, "this image stages nothing"));
+  }
+  // Discards what is staged, and frees its space. Not while stage() runs.
+  virtual void unstage() {}
   // Makes everything that is applied durable in SQLite's own files,
   // and records it as base (ARCHITECTURE 7). `done` gets the new base.
   // The caller guarantees that the log is durable up to the applied index, and that it stays so until `done`.
   virtual void sync_point(std::function<void(base::Result<LogId>)> done) = 0;
   // A sync point, then a checkpoint: first PASSIVE for most of the work, then
   // RESTART without waiting. The caller gives the same guarantee as above.
-  // `done` is ok also when readers kept the checkpoint from finishing.
+  // `done` is ok also when readers kept the checkpoint from finishing. kBusy: one step of a long checkpoint is done; call it again.
   virtual void checkpoint(std::function<void(base::Status)> done) = 0;
   // `done` gets a view of the present state. kBusy: writers left no moment for it; try again.
   virtual void view(std::function<void(base::Result<std::shared_ptr<PageView>>)> done) = 0;

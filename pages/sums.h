@@ -16,7 +16,7 @@ namespace pages {
 std::uint64_t page_hash(PageNo page, base::ByteView image);
 PageNo lock_byte_page(std::uint32_t page_size);
 
-// The array in memory: 8 bytes per page.
+// The array in memory: 8 bytes per page. Copies share their memory until one of them changes it, so a copy is cheap at any size.
 class PageSums {
  public:
   explicit PageSums(std::uint32_t page_size) : page_size_(page_size) {}
@@ -35,10 +35,13 @@ class PageSums {
   void load_block(std::uint32_t number, base::ByteView bytes);
 
  private:
+  using Chunk = std::vector<std::uint64_t>;
+  Chunk& own_chunk(std::size_t number);
+
   std::uint32_t page_size_;
   std::uint64_t digest_ = 0;
-  std::vector<std::uint64_t> hashes_;  // [page - 1]
-  std::vector<bool> dirty_;            // per block
+  std::vector<std::shared_ptr<Chunk>> chunks_;  // shared with copies; all but the last one are full
+  std::vector<bool> dirty_;                     // per block
 };
 
 // Tells whether anybody has changed a file since: any write gives it another time.
