@@ -38,6 +38,7 @@ struct Parts {
       {};  // whether a launcher of this machine has a file to import; on the loop lane
   // Whether a process of this machine lives, and leaves the renewal of this session to the node; on the loop lane.
   std::function<bool(const cache::Session&)> keeps_session = {};
+  bool knows_lease_time = true;  // false: it acts as a release without `read_lease_ms`; tests mix releases with it
 };
 
 struct MemberStatus {
@@ -72,12 +73,20 @@ struct BlockedStatus {
   base::Micros over = 0;  // its limit, by so much
 };
 
+struct ReadStatus {
+  base::Micros lease_time = 0;      // in force
+  std::string lease_reason;         // for people: why this node's `read_lease_ms` is not in force
+  std::uint64_t slow_reads = 0;     // `current` reads in a row that each took a slow round trip
+  base::Micros slow_read_time = 0;  // the fastest of them
+};
+
 struct NodeStatus {
   std::string state = "starting";          // docs/reference/status.md, "States"
   std::string state_reason;                // for people: why a node that has a leader is not healthy
   std::optional<base::Micros> lag;         // Health::lag()
   std::optional<base::Micros> sync_time;   // Driver::sync_time()
   std::string read_lease = "unavailable";  // ReadLease::state()
+  ReadStatus reads;
   base::NodeId node_id;
   base::Incarnation incarnation;
   std::uint64_t cluster_id = 0;

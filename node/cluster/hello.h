@@ -105,6 +105,16 @@ Level announced_level(const Frame& frame);
 // The node that brings the first data (node/apply/pending_data.h); 0: none.
 base::NodeId announced_source(const Frame& frame);
 
+// What a node announces about the length of read leases (node/read/lease_time.h).
+struct LeaseTimes {
+  std::uint16_t configured_ms = 0;  // its `read_lease_ms`
+  std::uint16_t recorded_ms = 0;    // the agreed time that it would know after a restart
+  bool operator==(const LeaseTimes&) const = default;
+};
+base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source, LeaseTimes times);
+// Nothing: the sender's release knows only the default time.
+std::optional<LeaseTimes> announced_lease_times(const Frame& frame);
+
 // An origin asks the leader to execute; R7. The leader may forget what it took of this origin below `lowest_pending`.
 struct Forward {
   base::Term term;  // of the leader it is meant for

@@ -67,6 +67,7 @@ struct Config {
   bool tls_raft_optional = false;
   int election_timeout_ms = 250;
   int heartbeat_ms = 25;
+  int read_lease_ms = 50;  // the lowest value among the members counts (node/read/lease_time.h)
   int commit_timeout_ms = 10000;
   int statement_timeout_ms = 30000;
   int transaction_timeout_ms = 60000;  // 0: no limit
