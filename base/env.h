@@ -36,6 +36,8 @@ class File {
   virtual Result<std::uint64_t> size() = 0;
   // Drops clean cached pages (posix_fadvise DONTNEED), so that the next read comes from the disk. Best effort.
   virtual void drop_cache() = 0;
+  // Frees the disk space of a range (punches a hole). Its bytes are undefined afterwards. Best effort.
+  virtual void discard(std::uint64_t /*offset*/, std::uint64_t /*size*/) {}
 };
 
 class Env {

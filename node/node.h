@@ -63,6 +63,12 @@ struct CopyStatus {
   std::string database;
   int round = 0;                  // each moves what has changed since the one before
   std::uint64_t pages_moved = 0;  // in all rounds
+  base::NodeId to = {};
+  std::uint32_t databases_done = 0;  // received, or found unchanged
+  std::uint32_t databases_installed = 0;
+  std::uint32_t databases_total = 0;
+  std::uint64_t bytes_done = 0;  // likewise; before compression
+  std::uint64_t bytes_total = 0;
 };
 
 inline constexpr std::size_t kDatabasesShown = 100;
@@ -117,6 +123,7 @@ struct NodeStatus {
   bool complete = false;              // every configured node is a voter, is up and has caught up
   bool alone = false;                 // no other node is configured, and none has ever been a member
   std::optional<CopyStatus> copying;  // databases are being taken from another node
+  std::vector<CopyStatus> sending;    // what other nodes take from this one, as they report it
   std::optional<BlockedStatus> blocked;
   base::Format format = base::kFormatKnown;         // the newest that this node understands
   base::Format cluster_format = base::kFormatBase;  // what the cluster uses

@@ -66,13 +66,21 @@ class PageView {
   virtual base::Status read(PageNo page, base::MutableByteView out) = 0;
 };
 
+// A synced file with all pages of a database, on the file system of the databases.
+struct PageFile {
+  std::string path;
+  std::uint32_t page_size = 0;
+  PageSums sums{4096};  // of the bytes in the file
+};
+
 // The state that another node has of a database: what differs from the state here.
 struct Replacement {
   LogId at;  // the last transaction in it
   std::uint64_t digest = 0;
   PageNo size = 0;
   std::vector<PageNo> pages;  // ascending; the others are right already, or cut off
-  std::function<base::Status(PageNo, base::MutableByteView out)> read;  // apply lane
+  std::function<base::Status(PageNo, base::MutableByteView out)> read;  // apply lane; each page once, in order
+  std::shared_ptr<const PageFile> file = {};  // instead of `pages`, for a new database; tasks share it
 };
 
 class DatabaseImage {
@@ -158,6 +166,17 @@ class ImageFactory {
   virtual ~ImageFactory() = default;
   // Creates the files durably. Apply lane, which may block. Replaces a file that an unfinished create left.
   virtual base::Result<std::unique_ptr<DatabaseImage>> create(const CreateDatabase& create, LogId id) = 0;
+  // Makes `file` the database `name` with base `at`, durably, by renaming it. No files have that name. Apply lane.
+  virtual base::Result<std::unique_ptr<DatabaseImage>> place(const std::string& name, DatabaseId /*db*/, LogId /*at*/,
+                                                             const PageFile& /*file*/) {
+    return base::make_error(base::Code::kRefused, "database " + name + " cannot be made from a file");
+  }
+  // Undoes place() for each database that is not in `keep` (sorted) and has an id above `after`.
+  // Its pages become the file `<folder>/<id>`. Apply lane.
+  virtual base::Status reclaim(const std::vector<std::string>& /*keep*/, DatabaseId /*after*/,
+                               const std::string& /*folder*/) {
+    return base::ok();
+  }
   // Opens a database at start-up, before the lanes run; see vfs::Database::open.
   // Afterwards status().applied is its position in the log.
   // kForeignWrite: the log does not know the content. But if the content

@@ -139,6 +139,11 @@ class PosixFile final : public File {
 
   void drop_cache() override { static_cast<void>(::posix_fadvise(fd_, 0, 0, POSIX_FADV_DONTNEED)); }
 
+  void discard(std::uint64_t offset, std::uint64_t size) override {
+    constexpr int kMode = FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE;
+    static_cast<void>(::fallocate(fd_, kMode, static_cast<off_t>(offset), static_cast<off_t>(size)));
+  }
+
  private:
   const int fd_;
   const std::string path_;
