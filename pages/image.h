@@ -53,6 +53,8 @@ struct Overdue {
   base::Micros began_before = 0;
   // Somebody waits for the lease. If false, the transaction is overdue only when somebody waits for WRITER.
   bool lease_is_wanted = false;
+  // The time in which the transaction has worked does not count.
+  bool only_idle = false;
 };
 
 // All pages of a database as they were at one moment, for copies to other nodes and backups. Readers and writers go on beside it.

@@ -70,7 +70,8 @@ struct Config {
   int read_lease_ms = 50;  // the lowest value among the members counts (node/read/lease_time.h)
   int commit_timeout_ms = 10000;
   int statement_timeout_ms = 30000;
-  int transaction_timeout_ms = 60000;  // 0: no limit
+  int transaction_timeout_ms = 0;           // 0: no limit
+  int idle_transaction_timeout_ms = 60000;  // 0: no limit
   std::string pipeline = "safe";
   // Caches: what the leader's configuration says counts.
   std::uint64_t cache_size_max = std::uint64_t{256} << 20;  // bytes of all caches
