@@ -5,12 +5,14 @@ usage: HQL_BUILD=build/release bench/scaling.py [--scale F] [--rounds N] [--list
 The exit code is 1 when an operation exceeds the limit. Each run has new processes. CPU time is that of the client, the nodes and the client's
 commands, without preparing the data. Of several rounds the smallest counts.
 --once SIZE OPERATION runs one size, for a profiler.
+
+large_database, many_databases and waiting_writers each print a Markdown table, and their progress on standard error.
+Their costs are for one MiB, database or call, so their limit is 1.3.
 """
 import argparse
 import contextlib
 import http.client
 import json
-import os
 import resource
 import shutil
 import sqlite3
@@ -22,9 +24,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-os.environ["HQL_BUILD"] = os.path.abspath(os.environ.get("HQL_BUILD", "build/release"))
-sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "tests" / "cluster"))
-harness: Any = __import__("harness")  # it has no type annotations
+from sizes.tables import TABLES, harness, meters, print_table
 
 GOAL = 13
 PATIENCE = 600
@@ -68,8 +68,8 @@ class Run:
     def cpu(self) -> float:
         """Of this process, of its children that have ended, and of the running nodes."""
         ended = resource.getrusage(resource.RUSAGE_CHILDREN)
-        clocks = [~server.process.pid << 3 | 2 for server in self.cluster.servers if server.alive()]  # as clock_getcpuclockid(3) makes them
-        return time.process_time() + ended.ru_utime + ended.ru_stime + sum(time.clock_gettime(clock) for clock in clocks)
+        nodes: float = sum(meters.cpu_of(server.process.pid) for server in self.cluster.servers if server.alive())
+        return time.process_time() + ended.ru_utime + ended.ru_stime + nodes
 
     @contextlib.contextmanager
     def measured(self) -> Iterator[None]:
@@ -109,8 +109,7 @@ class Run:
         assert self.ask("SELECT count(*) FROM t") == count
 
     def proc(self, file: str, field: str) -> int:
-        lines = Path(f"/proc/{self.server.process.pid}/{file}").read_text().splitlines()
-        return next(int(line.split()[1]) for line in lines if line.startswith(field))
+        return int(meters.proc_field(self.server.process.pid, file, field))
 
 
 @dataclass
@@ -322,24 +321,28 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("operations", nargs="*", metavar="OPERATION", help="default: all")
     parser.add_argument("--scale", type=float, default=1, help="multiplies every size")
-    parser.add_argument("--rounds", type=int, default=2, help="runs of each size; the least CPU time counts")
+    parser.add_argument("--rounds", type=int, help="runs of each size; the least CPU time counts; default: 2, and 1 for a table")
     parser.add_argument("--list", action="store_true", help="prints the operations and their usual sizes")
     parser.add_argument("--once", type=int, metavar="SIZE", help="runs one operation once at this size, for a profiler")
     options = parser.parse_args()
-    if unknown := set(options.operations) - set(OPERATIONS):
-        parser.error(f"no operation {', '.join(sorted(unknown))}; there are {', '.join(OPERATIONS)}")
+    known = OPERATIONS | TABLES
+    if unknown := set(options.operations) - set(known):
+        parser.error(f"no operation {', '.join(sorted(unknown))}; there are {', '.join(known)}")
     if options.once:
-        if len(options.operations) != 1:
-            parser.error("--once needs one operation")
+        if len(options.operations) != 1 or options.operations[0] in TABLES:
+            parser.error("--once needs one operation, and no table")
         run_once(options.operations[0], options.once)
         return 0
     missed = 0
-    for name in options.operations or OPERATIONS:
-        size = max(10, round(OPERATIONS[name].size * options.scale))
-        print(f"{name:20}{size:>8,} {OPERATIONS[name].unit:24}", end="\n" if options.list else "", flush=True)
+    for name in options.operations or known:
+        size = max(10, round(known[name].size * options.scale))
+        if name in TABLES and not options.list:
+            missed += print_table(TABLES[name], size, options.rounds or 1, GOAL / 10)
+            continue
+        print(f"{name:20}{size:>8,} {known[name].unit:24}", end="\n" if options.list else "", flush=True)
         if options.list:
             continue
-        (usual, _), (large, note) = least_of(name, size, options.rounds), least_of(name, 10 * size, options.rounds)
+        (usual, _), (large, note) = least_of(name, size, options.rounds or 2), least_of(name, 10 * size, options.rounds or 2)
         missed += large > GOAL * usual
         print(f"{usual:7.3f} s  x10: {large:7.3f} s  ratio {large / usual:5.1f}  {'MISSED' if large > GOAL * usual else 'ok'}  {note}", flush=True)
     return 1 if missed else 0
