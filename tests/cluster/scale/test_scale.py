@@ -8,6 +8,7 @@ import shutil
 import types
 
 from harness import PATIENCE, STEADY, patient, scenes
+from harness.steady_writer import copies_of
 from scale import documents
 from scale.deployment import OTHER, Large, Many, database_of
 from scale.meter import MIB
@@ -99,7 +100,7 @@ class Life:
             deployment.join(server)
         elif not deployment.join_with_restart(server) and deployment.size > INTERRUPTIBLE_BYTES:
             self.failures.append("replace: the status never showed half of the snapshot, so the restart came too late")
-        deployment.say(f"node {server.node_id} votes")
+        deployment.say(f"node {server.node_id} votes; its last snapshot events: {copies_of(server)[-10:]}")
         for probes in (SINGLETON, ON_OTHER, ON_DATA):
             self.probes.start(server, probes)
 
