@@ -74,9 +74,13 @@ bool is_there(const std::string& path) { return ::access(path.c_str(), F_OK) == 
 
 // A database of any node, or the state of this one. A user's files may share the data directory.
 bool belongs_to_node(const std::string& file, const std::string& data_dir) {
-  constexpr std::array kState = {
-      "log",     "kv",        "changes",          "id", "meta", "lock", "listed", "paths", "server", "users",
-      "writers", "node.json", "server.protection"};
+  constexpr std::array kState = {"log",       "kv",
+                                 "changes",   "id",
+                                 "meta",      "lock",
+                                 "listed",    "scrub.position",
+                                 "paths",     "server",
+                                 "users",     "writers",
+                                 "node.json", "server.protection"};
   std::error_code unknown;
   const std::filesystem::path real =
       std::filesystem::weakly_canonical(std::filesystem::absolute(file, unknown), unknown);

@@ -2,6 +2,8 @@
 #include "node/storage/scrub.h"
 
 #include <algorithm>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "base/planted_bug.h"
@@ -32,7 +34,45 @@ base::Result<std::vector<PageNo>> find_rotten(pages::PageView& view, PageNo firs
   return out;
 }
 
+constexpr char kPositionFile[] = "/scrub.position";
+constexpr std::size_t kPositionSize = 16;
+
+base::Bytes position_bytes(DatabaseId db, PageNo next, PageNo last) {
+  base::Writer out;
+  out.u64(db.value);
+  out.u32(next);
+  out.u32(next > 1 ? last : 0);
+  return out.take();
+}
+
 }  // namespace
+
+// Any bytes are a position. So the file needs no checksum and no sync: after damage, one pass begins elsewhere.
+Scrub::Scrub(Site& site, Driver& driver, const MetaStore& meta, Databases& databases, CopyServer& copies)
+    : site_(site), driver_(driver), meta_(meta), databases_(databases), copies_(copies) {
+  if (const auto bytes = base::read_file(*site.parts.env, site.config.data_dir + kPositionFile, kPositionSize)) {
+    base::Reader in(*bytes);
+    db_ = DatabaseId{in.u64()};
+    next_ = std::max<PageNo>(in.u32(), 1);
+    last_ = in.u32();
+  }
+  saved_ = position_bytes(db_, next_, last_);
+}
+
+void Scrub::save_position() {
+  base::Bytes position = position_bytes(db_, next_, last_);
+  if (position == saved_) return;
+  saved_ = std::move(position);
+  site_.parts.maintenance->post([this, bytes = saved_] {
+    const auto file = site_.parts.env->open(site_.config.data_dir + kPositionFile, base::OpenMode::kCreate);
+    base::Status status = file ? (*file)->write(0, bytes) : file.error();
+    if (status) status = (*file)->truncate(kPositionSize);
+    site_.post([this, status] {
+      if (!std::exchange(save_failed_, !status) && !status)
+        site_.events.add("scrub", "a restart would repeat pages: " + base::to_string(status.error()));
+    });
+  });
+}
 
 void Scrub::tick() {
   if (const auto rotten = copies_.take_rotten(); rotten && !found_) found(rotten->db, rotten->pages);
@@ -125,13 +165,14 @@ void Scrub::read_some(PageNo count, const base::Result<std::vector<PageNo>>& sus
   next_ += count;
   if (!suspects->empty()) found(db_, *suspects);
   if (next_ > size) next_database();
+  if (suspects->empty()) save_position();  // else a restart finds them again
 }
 
 void Scrub::next_database() {
-  const std::vector<DatabaseId> ids = databases_.applying().ids();  // ascending
-  const auto after = std::upper_bound(ids.begin(), ids.end(), db_);
+  const auto& all = databases_.ledger().databases();
+  const auto after = all.upper_bound(db_);
   next_ = 1;
-  db_ = after != ids.end() ? *after : DatabaseId{};
+  db_ = after != all.end() ? after->first : DatabaseId{};
   if (!db_) not_before_ = std::max(not_before_, site_.now() + base::kSecond);
 }
 

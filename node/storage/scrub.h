@@ -3,6 +3,8 @@
 // pages are read on the maintenance lane.
 // The same happens to pages that a copy for another node has found.
 //
+// A restart goes on at the position in <data_dir>/scrub.position (docs/internals/formats.md).
+//
 // Pages that the system has in memory come from there, as for every reader: they are found when they have been read from the disk again.
 #pragma once
 
@@ -20,8 +22,7 @@ namespace node {
 
 class Scrub {
  public:
-  Scrub(Site& site, Driver& driver, const MetaStore& meta, Databases& databases, CopyServer& copies)
-      : site_(site), driver_(driver), meta_(meta), databases_(databases), copies_(copies) {}
+  Scrub(Site& site, Driver& driver, const MetaStore& meta, Databases& databases, CopyServer& copies);
 
   void tick();
 
@@ -34,6 +35,7 @@ class Scrub {
   bool settle();
   void recheck();
   void next_database();
+  void save_position();
   [[nodiscard]] base::Micros pause(std::uint64_t bytes) const;
 
   Site& site_;
@@ -44,6 +46,8 @@ class Scrub {
   base::DatabaseId db_;     // being read
   pages::PageNo next_ = 1;  // its next page
   pages::PageNo last_ = 0;  // its size when this pass began
+  base::Bytes saved_;       // these three, as the file has them
+  bool save_failed_ = false;
   bool reading_ = false;
   base::Micros not_before_ = 0;
   struct Found {

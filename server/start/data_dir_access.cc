@@ -45,10 +45,27 @@ std::string user_name(uid_t id) {
 
 // Whether a node creates this file in its data directory, or renames one to it when it sets it aside.
 bool of_node(const std::filesystem::path& path) {
-  constexpr const char* kNames[] = {"lock",  "id",         "meta",      "log",         "db",
-                                    "sock",  "node.json",  "reserve",   "end-of-life", "writers",
-                                    "users", "server",     "changes",   "kv",          "listed",
-                                    "paths", "superseded", "importers", "sessions",    "server.protection"};
+  constexpr const char* kNames[] = {"lock",
+                                    "id",
+                                    "meta",
+                                    "log",
+                                    "db",
+                                    "sock",
+                                    "node.json",
+                                    "reserve",
+                                    "end-of-life",
+                                    "writers",
+                                    "users",
+                                    "server",
+                                    "changes",
+                                    "kv",
+                                    "listed",
+                                    "scrub.position",
+                                    "paths",
+                                    "superseded",
+                                    "importers",
+                                    "sessions",
+                                    "server.protection"};
   const std::string name = path.filename().string();
   // Marks (server/mark.h) are empty, unlike a program's users.db. One may just have gone.
   if (struct stat info{}; name.starts_with("users.") || name.starts_with("writers."))

@@ -124,4 +124,30 @@ def rotten_page_is_written_on_the_leader(workspace):
         cluster.kill()
 
 
-SCENES = scenes(rotten_page_is_written_on_the_leader, slow=(one_flipped_bit_at_a_time,))
+def scrub_goes_on_after_a_restart(workspace):
+    """With the default interval a node reads one MiB, and then pauses for days."""
+    server = Cluster(workspace, 1, STEADY).start().wait_healthy().servers[0]
+    position = os.path.join(server.data_dir, "scrub.position")
+
+    def next_page():
+        with open(position, "rb") as file:
+            return int.from_bytes(file.read()[8:12], "little")
+
+    server.execute("CREATE TABLE t AS SELECT zeroblob(5000000)")
+    server.stop()
+    with rotting(server.file()) as file:
+        file.seek(2_500_000)
+        file.write(b"rot")
+    with open(position, "wb") as file:
+        file.write(b"not a position, and too long")
+    for page, end in ((257, server.stop), (513, server.kill)):
+        server.start()
+        wait_until(lambda page=page: next_page() == page, f"the scrub to reach page {page}")
+        assert "corrupt" not in str(server.status())
+        end()
+    server.start(wait_ready=False)
+    wait_until(lambda: "the first is 611, are corrupt" in server.tail(), "the scrub to find the page")
+    server.kill()
+
+
+SCENES = scenes(rotten_page_is_written_on_the_leader, scrub_goes_on_after_a_restart, slow=(one_flipped_bit_at_a_time,))
