@@ -4,6 +4,7 @@ hql_library(node
     driver.cc health.cc inboxes.cc key_values.cc lifecycle.cc lock_keeper.cc node_calls.cc node_impl.cc node_peers.cc rooms.cc shutdown.cc site.cc
     status_board.cc
     apply/apply_queue.cc apply/databases.cc apply/install.cc apply/ledger.cc apply/lookups.cc apply/pending_data.cc apply/reads.cc
+    apply/staging.cc
     cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
     cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/older_cluster.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
@@ -17,5 +18,5 @@ hql_library(node
     storage/listed.cc storage/own_files.cc
     storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc
     write/chain_turns.cc write/lease.cc write/lease_desk.cc write/lease_exchange.cc write/lease_frames.cc write/origins.cc write/proposal.cc
-    write/stuck_writers.cc
+    write/chain_pace.cc write/stuck_writers.cc
   DEPS base raft wal pages cache kv)

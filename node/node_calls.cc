@@ -91,8 +91,9 @@ void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> d
 
 void NodeImpl::submit_part(pages::TxPart part, Micros deadline, std::function<void(Status)> done) {
   Proposal proposal = make_proposal(part, deadline);
-  proposal.done = [done = std::move(done)](const Outcome& outcome) {
-    done(outcome.kind == vfs::OutcomeKind::kCommitted ? base::ok() : Status(outcome.error));
+  proposal.done = [this, db = part.db, deadline, done = std::move(done)](const Outcome& outcome) {
+    if (outcome.kind != vfs::OutcomeKind::kCommitted) return done(outcome.error);
+    rooms_->chain_pace.hold(db, deadline, [done] { done(base::ok()); });
   };
   site_.post_and_help(
       [this, proposal = std::move(proposal)]() mutable { rooms_->chain_turns.propose(std::move(proposal)); });

@@ -192,6 +192,8 @@ void NodeImpl::tick() {
   rooms_->databases.expire();
   rooms_->lease_exchange.tick();
   rooms_->chain_turns.go_on();
+  rooms_->chain_pace.release();
+  rooms_->staging.go_on();
   rooms_->renewals.tick();
   rooms_->statements.tick();
   rooms_->reads.tick();
@@ -310,6 +312,7 @@ void NodeImpl::try_lead() {
 
 void NodeImpl::progressed() {
   rooms_->databases.progressed();
+  rooms_->staging.go_on();
   rooms_->statements.progressed();
   rooms_->inboxes.applied(rooms_->databases.applying().applied());
   settle();
@@ -384,6 +387,7 @@ void NodeImpl::serve_no_more(const Error& why) {
   rooms_->databases.leases().close(why);
   rooms_->databases.abandon(why);
   rooms_->chain_turns.abandon(why);
+  rooms_->chain_pace.release();
   rooms_->statements.abandon(why);
   rooms_->leader_requests.abandon(why);
   rooms_->renewals.abandon(why);

@@ -4,6 +4,7 @@
 #include "node/apply/databases.h"
 #include "node/apply/lookups.h"
 #include "node/apply/reads.h"
+#include "node/apply/staging.h"
 #include "node/cluster/bootstrap.h"
 #include "node/cluster/formation.h"
 #include "node/cluster/formats.h"
@@ -66,6 +67,8 @@ struct Rooms {
   Freshness freshness;
   Statements statements;
   Leadership leadership;
+  ChainPace chain_pace;
+  Staging staging;
   LeaseExchange lease_exchange;
   ChainTurns chain_turns;
   LeaderRequests leader_requests;

@@ -9,6 +9,7 @@ hql_library(vfs
     image/database_pipeline.cc image/database_view.cc image/database_writer.cc image/held_file.cc
     image/images.cc image/internal_vfs.cc image/keeper.cc image/lock_file.cc image/open_files.cc image/page_view.cc image/publish.cc image/recovery.cc
     image/rest.cc image/rot.cc image/sync_point.cc image/wal_index.cc image/wal_room.cc image/wal_writer.cc image/writeback.cc
+    large/checkpoint_steps.cc large/stage.cc
     lock/busy_wait.cc lock/connection_lock.cc old_library/access.cc
     mapped/empty_file.cc mapped/handle_files.cc mapped/mapped_open.cc mapped/mappings.cc mapped/path_record.cc mapped/pattern.cc mapped/placeholder.cc
     pipeline/group.cc pipeline/invariants.cc pipeline/pipeline.cc pipeline/pipeline_lock.cc pipeline/write_lock.cc

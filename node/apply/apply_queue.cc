@@ -17,6 +17,7 @@ using base::Status;
 // Payloads kept in memory for waiting items, over all databases; beyond it they are read from the log when their turn comes.
 constexpr std::size_t kKeptBytesMax = std::size_t{64} << 20;
 constexpr std::size_t kReadBytesMax = std::size_t{4} << 20;
+constexpr std::size_t kReadPartsMax = 64;
 // A read of the log waits behind the syncs of new entries. One read per item would publish one item per sync.
 constexpr std::size_t kReadAheadMax = 4096;  // items
 constexpr std::uint64_t kReadWasteMax = 16;  // entries of other databases that are read with each item
@@ -119,6 +120,14 @@ bool ApplyQueue::owes(const std::string& name, Index index) const {
 SharedImage ApplyQueue::image(DatabaseId id) const {
   const auto it = databases_.find(id);
   return it == databases_.end() ? nullptr : it->second.image;
+}
+
+SharedImage ApplyQueue::idle_image(DatabaseId id) const {
+  const auto it = databases_.find(id);
+  if (!started_ || halted_ || it == databases_.end()) return nullptr;
+  const Database& database = it->second;
+  const bool is_ahead = database.applied.index > decided_;  // after a snapshot or a restart
+  return database.busy || database.stopped || is_ahead || !database.items.empty() ? nullptr : database.image;
 }
 
 bool ApplyQueue::stopped(DatabaseId id) const {
@@ -290,33 +299,27 @@ bool ApplyQueue::payload_ready(DatabaseId id, Item& item) {
   return false;
 }
 
-// It always answers: the image holds WRITER until then.
-void ApplyQueue::read_parts(DatabaseId id, base::LogId at, std::uint32_t first, const pages::PartsDone& done) {
-  const base::Error gone = base::make_error(Code::kStopped, "the chain is not published any more");
-  Item* const item = first_item(id, at);
-  if (item == nullptr) return done(gone);
-  if (first >= item->parts.size())
+void ApplyQueue::read_parts(const std::vector<PartRef>& parts, std::uint32_t first,
+                            const pages::PartsDone& done) const {
+  if (first >= parts.size())
     return done(base::make_error(Code::kDiverged, "the chain has only " + std::to_string(first) + " parts"));
   std::vector<base::SharedBytes> kept;
-  for (std::size_t part = first; part < item->parts.size() && item->parts[part].payload; ++part)
-    kept.push_back(item->parts[part].payload);
+  for (std::size_t part = first; part < parts.size() && parts[part].payload; ++part)
+    kept.push_back(parts[part].payload);
   if (!kept.empty()) return done(std::move(kept));
+  std::vector<base::LogId> ids;
+  for (std::size_t part = first; part < parts.size() && ids.size() < kReadPartsMax; ++part)
+    ids.push_back(parts[part].id);
   // Entries of other databases may stand between the parts.
-  const auto pick = [this, id, at, first, done, gone](const Result<std::vector<Entry>>& entries) {
-    const Item* const waiting = first_item(id, at);
-    if (waiting == nullptr) return done(gone);
-    if (!entries) return done(entries.error());
-    std::vector<base::SharedBytes> read;
-    std::size_t next = first;
-    for (const Entry& entry : *entries) {
-      if (next == waiting->parts.size() || entry.id != waiting->parts[next].id) continue;
-      read.push_back(entry.payload);
-      ++next;
-    }
-    if (read.empty()) return done(lost(waiting->parts[first].id));
-    done(std::move(read));
-  };
-  hooks_.read_log(item->parts[first].id.index, item->parts.back().id.index, kReadBytesMax, pick);
+  hooks_.read_log(ids.front().index, ids.back().index, kReadBytesMax,
+                  [ids, done](const Result<std::vector<Entry>>& entries) {
+                    if (!entries) return done(entries.error());
+                    std::vector<base::SharedBytes> read;
+                    for (const Entry& entry : *entries)
+                      if (read.size() < ids.size() && entry.id == ids[read.size()]) read.push_back(entry.payload);
+                    if (read.empty()) return done(lost(ids.front()));
+                    done(std::move(read));
+                  });
 }
 
 void ApplyQueue::create(DatabaseId id, Item& item) {
@@ -350,7 +353,11 @@ void ApplyQueue::publish(DatabaseId id, Item& item) {
   job.payload = item.payload;
   if (item.header.part_count > 0)
     job.read_parts = [this, id, at = item.id](std::uint32_t first, pages::PartsDone parts_done) {
-      loop_.post([this, id, at, first, parts_done = std::move(parts_done)] { read_parts(id, at, first, parts_done); });
+      loop_.post([this, id, at, first, parts_done = std::move(parts_done)] {
+        // The image holds WRITER until it has an answer.
+        if (const Item* const chain = first_item(id, at)) return read_parts(chain->parts, first, parts_done);
+        parts_done(base::make_error(Code::kStopped, "the chain is not published any more"));
+      });
     };
   databases_[id].image->publish(std::move(job), [this, id](const Status& status) { done(id, status); });
 }

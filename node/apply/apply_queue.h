@@ -64,6 +64,10 @@ class ApplyQueue {
   // Whether something up to `index` is still to be done for a database of that name.
   [[nodiscard]] bool owes(const std::string& name, base::Index index) const;
   [[nodiscard]] SharedImage image(base::DatabaseId id) const;
+  // Its image, if that has every decided transaction and can take the next; else null.
+  [[nodiscard]] SharedImage idle_image(base::DatabaseId id) const;
+  // Reads some of the parts of a chain, from `first` on. It always answers, perhaps inside the call.
+  void read_parts(const std::vector<PartRef>& parts, std::uint32_t first, const pages::PartsDone& done) const;
   [[nodiscard]] bool stopped(base::DatabaseId id) const;
   [[nodiscard]] bool any_stopped() const;  // any thread
   // Stops the databases whose images have stopped by themselves: a local transaction has met wrong bytes, and no entry of the log tells it.
@@ -134,8 +138,6 @@ class ApplyQueue {
   // The last entry that is worth reading together with the first item.
   [[nodiscard]] base::Index read_ahead_to(const Database& database) const;
   void keep_payloads(Database& database, const std::vector<base::Entry>& entries);
-  // For the image that publishes the chain of entry `at`.
-  void read_parts(base::DatabaseId id, base::LogId at, std::uint32_t first, const pages::PartsDone& done);
   // The first item of a database, if it is entry `at`.
   Item* first_item(base::DatabaseId id, base::LogId at);
   // Readers see the present row of this database, or that it is gone.

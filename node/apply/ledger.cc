@@ -10,7 +10,7 @@
 namespace node {
 namespace {
 
-// Payloads of an open chain that are kept in memory. Later parts are read again from the log when the chain is published.
+// Payloads of an open chain that are kept in memory. Later parts are read again from the log.
 constexpr std::uint64_t kChainBytesKeptMax = std::uint64_t{8} << 20;
 constexpr int kEntryVersion = 1;  // the newest that pages/tx.cc reads
 
@@ -79,11 +79,11 @@ const Ledger::Database* Ledger::find(const std::string& name) const {
   return it == names_.end() ? nullptr : find(it->second);
 }
 
-bool Ledger::chain_open() const {
-  if (PLANTED_BUG("floor_inside_chain")) return false;
-  for (const auto& [id, database] : databases_)
-    if (database.chain) return true;
-  return false;
+bool Ledger::chain_open() const { return !chained_.empty() && !PLANTED_BUG("floor_inside_chain"); }
+
+const Ledger::Chain* Ledger::chain_of(base::DatabaseId id) const {
+  const Database* const database = find(id);
+  return database != nullptr && database->chain ? &*database->chain : nullptr;
 }
 
 Catalogue Ledger::catalogue() const {
@@ -119,6 +119,8 @@ Decision Ledger::decide(const base::Entry& entry) {
     decision.payload = entry.payload;
     decide_data(entry, decision);
   }
+  std::erase_if(chained_, [this](base::DatabaseId id) { return chain_of(id) == nullptr; });
+  if (chained_.empty()) chained_bytes_ = 0;
   decision.granted = shared_->take_granted();
   decision.messages = shared_->take_messages();
   return decision;
@@ -264,7 +266,10 @@ void Ledger::decide_part(const base::Entry& entry, Decision& decision) {
     return;
   }
   std::optional<Chain>& chain = it->second.chain;
-  if (part->number == 0) chain = Chain{part->origin, part->lease_term, part->lease, {}, 0};
+  if (part->number == 0) {
+    chain = Chain{part->origin, part->lease_term, part->lease, {}, 0, chained_bytes_};
+    chained_.insert(part->db);
+  }
   const bool continues = chain && chain->origin == part->origin && chain->term == part->lease_term &&
                          chain->lease == part->lease && chain->parts.size() == part->number &&
                          part->lease_term == entry.id.term;
@@ -273,6 +278,7 @@ void Ledger::decide_part(const base::Entry& entry, Decision& decision) {
     return;
   }
   chain->bytes += entry.payload->size();
+  chained_bytes_ += entry.payload->size();
   chain->parts.push_back({entry.id, chain->bytes <= kChainBytesKeptMax ? entry.payload : nullptr});
 }
 

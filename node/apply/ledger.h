@@ -7,6 +7,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -77,6 +78,7 @@ class Ledger {
     base::LeaseId lease;
     std::vector<PartRef> parts;
     std::uint64_t bytes = 0;
+    std::uint64_t overlapped = 0;  // bytes of other chains before it, since no chain was open
   };
   struct Database {
     base::DatabaseId id;
@@ -108,6 +110,8 @@ class Ledger {
   [[nodiscard]] const std::map<base::DatabaseId, Database>& databases() const { return databases_; }
   // No catalogue can be taken while a chain is open (R15).
   [[nodiscard]] bool chain_open() const;
+  [[nodiscard]] const std::set<base::DatabaseId>& chained() const { return chained_; }  // have an open chain
+  [[nodiscard]] const Chain* chain_of(base::DatabaseId id) const;                       // null: none is open
   [[nodiscard]] Catalogue catalogue() const;
 
  private:
@@ -129,6 +133,8 @@ class Ledger {
   base::Index last_drop_;
   std::map<base::DatabaseId, Database> databases_;
   std::map<std::string, base::DatabaseId> names_;
+  std::set<base::DatabaseId> chained_;
+  std::uint64_t chained_bytes_ = 0;  // of parts, since chained_ was empty
 };
 
 }  // namespace node

@@ -94,7 +94,8 @@ enum class Level : std::uint8_t {
   kClaims = 2,        // LeaseWord::Kind::kClaim and kClaimsSent
   kActivity = 3,      // FrameKind::kActivity, Forward::client
   kRenewals = 4,      // FrameKind::kRenewal
-  kNewest = kRenewals,
+  kStaging = 5,       // LeaseWord::Kind::kStaged
+  kNewest = kStaging,
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase, base::NodeId source = {});

@@ -49,13 +49,16 @@ void Freshness::freshen(const std::string& database, const vfs::ReadLevel& level
 // many they are. While a database lacks something, every read asks.
 void Freshness::await_barrier(const std::string& database, Micros deadline, Done done) {
   const Micros asked = site_.parts.env->uptime();
-  reads_.barrier(deadline, [this, database, asked, deadline, done = std::move(done)](const Result<Index>& index) {
-    if (!index) return done(index.error());
-    if (databases_.applying().applied() < *index || databases_.stopped_before({}, *index) != nullptr)
-      return reads_.wait_readable(database, *index, deadline, done);
-    fresh_at_.store(std::max(fresh_at_.load(), asked));
-    done(base::ok());
-  });
+  reads_.confirmed_index(deadline,
+                         [this, database, asked, deadline, done = std::move(done)](const Result<Index>& index) {
+                           if (!index) return done(index.error());
+                           if (!std::exchange(awaits_all_, true))
+                             reads_.wait_readable({}, *index, deadline, [this, asked](const Status& readable) {
+                               awaits_all_ = false;
+                               if (readable) fresh_at_.store(std::max(fresh_at_.load(), asked));
+                             });
+                           reads_.wait_readable(database, *index, deadline, done);
+                         });
 }
 
 void Freshness::await_current(const std::string& database, Micros deadline, Done done) {

@@ -1,6 +1,6 @@
 // Freshness: what a read waits for at each level (vfs/read_level.h, ARCHITECTURE 8).
 //
-//   linearizable   a ReadIndex barrier
+//   linearizable   a ReadIndex barrier for its database
 //   bounded        the same, unless an earlier barrier is young enough
 //   current        nothing while this node has a read lease; else a barrier for its database, or the next lease
 //   local          only explicit transactions come here, so that their first write does not find an old snapshot. They wait as
@@ -58,6 +58,7 @@ class Freshness {
   ReadLease& lease_;
   std::atomic<base::Micros> fresh_at_{0};       // uptime; all databases have what was acknowledged before it
   std::atomic<bool> transactions_wait_{false};  // transactions_wait()
+  bool awaits_all_ = false;                     // a barrier will raise fresh_at_ when all databases have its index
   std::list<WaiterPtr> waiters_;
   std::size_t overdue_ = 0;  // barriers that their transactions have given up
 };

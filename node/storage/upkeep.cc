@@ -107,7 +107,9 @@ void Upkeep::checkpoint(DatabaseId db, Micros idle) {
     image->checkpoint([this, db, image](const Status& status) {
       driver_.release_synced();
       wals_[db].checkpointing = false;
-      if (!status) site_.events.add("error", "checkpoint: " + base::to_string(status.error()));
+      const bool goes_on = !status && status.error().code == Code::kBusy;
+      if (goes_on && !site_.life.stopping()) wals_[db].bytes = site_.config.wal_file_max;
+      if (!status && !goes_on) site_.events.add("error", "checkpoint: " + base::to_string(status.error()));
       checkpoint(db, 0);  // a replay may wait for it
     });
   });

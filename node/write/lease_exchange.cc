@@ -32,12 +32,14 @@ vfs::Outcome never_sent() {
 
 }  // namespace
 
-LeaseExchange::LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements)
+LeaseExchange::LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements,
+                             ChainPace& pace)
     : site_(site),
       driver_(driver),
       peers_(peers),
       databases_(databases),
       statements_(statements),
+      pace_(pace),
       desk_(desk_hooks()) {}
 
 LeaseDesk::Hooks LeaseExchange::desk_hooks() {
@@ -119,6 +121,8 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
     case Kind::kClaimsSent:
       reported_[from.id] = word.term;
       return serve();
+    case Kind::kStaged:
+      return pace_.heard(from.id, word.db, word.last.index);
     case Kind::kGiveBack:
       return desk_.give_back(word.db, from, word.lease);
     case Kind::kGrant:

@@ -28,6 +28,7 @@
 #include "node/apply/databases.h"
 #include "node/cluster/peers.h"
 #include "node/forward/statements.h"
+#include "node/write/chain_pace.h"
 #include "node/write/lag_watch.h"
 #include "node/write/lease_desk.h"
 #include "node/write/lease_frames.h"
@@ -36,7 +37,8 @@ namespace node {
 
 class LeaseExchange {
  public:
-  LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements);
+  LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements,
+                ChainPace& pace);
 
   // --- connections of this node ---
   // They wait for leases that this node does not have.
@@ -110,6 +112,7 @@ class LeaseExchange {
   Peers& peers_;
   Databases& databases_;
   Statements& statements_;
+  ChainPace& pace_;
   LeaseDesk desk_;
   LagWatch lag_;
   std::optional<Forwards::Target> leader_;  // whose leases are valid here

@@ -50,7 +50,7 @@ Result<LeaseWord> decode_lease_word(base::ByteView body) {
   word.lease = base::LeaseId{in.u64()};
   word.last = read_log_id(in);
   const std::uint8_t others_wait = in.u8();
-  if (!in.at_end() || kind < 1 || kind > static_cast<std::uint8_t>(LeaseWord::Kind::kClaimsSent) || others_wait > 1)
+  if (!in.at_end() || kind < 1 || kind > static_cast<std::uint8_t>(LeaseWord::Kind::kStaged) || others_wait > 1)
     return malformed("lease");
   word.kind = static_cast<LeaseWord::Kind>(kind);
   word.others_wait = others_wait == 1;

@@ -25,6 +25,7 @@ struct LeaseWord {
     // To a leader of Level::kClaims: as kAsk, but `lease` has ended while a transaction here still needed it.
     kClaim = 7,
     kClaimsSent = 8,  // to a leader of Level::kClaims: it need not wait for further claims of this node
+    kStaged = 9,      // to the origin of a chain, of Level::kStaging: the sender has staged its parts up to `last`
   };
   Kind kind = Kind::kAsk;
   base::Term term;

@@ -100,7 +100,8 @@ void SqlRouter::run_fresh(const Context& context, Work work, std::function<void(
     if (!run(user, std::move(work))) failed(node_is_stopping());
   };
   if (!context.seen) return exec::when_known(node_, context.database, context.level, deadline, std::move(then));
-  node_.wait_applied(*context.seen, deadline, [this, context, deadline, then](const base::Status& applied) mutable {
+  // First for what the node knew at its start, in all databases.
+  node_.wait_applied({}, deadline, [this, context, deadline, then](const base::Status& applied) mutable {
     if (!applied) return then(applied);
     auto freshen = [this, context, deadline, then = std::move(then)](const base::Status& readable) mutable {
       readable ? exec::when_known(node_, context.database, context.level, deadline, std::move(then)) : then(readable);

@@ -22,6 +22,24 @@ std::uint64_t digest_of(const PageSums& sums) {
   return digest;
 }
 
+TEST(PageSumsCopies, ChangesAtAnySize_LeaveOtherCopiesAlone) {
+  std::mt19937_64 random(7);
+  std::vector<std::pair<PageSums, std::vector<std::uint64_t>>> copies{{PageSums(4096), {}}};
+  for (int step = 0; step < 40; ++step) {
+    copies.push_back(copies[random() % copies.size()]);
+    auto& [sums, model] = copies[random() % copies.size()];
+    model.resize(random() % 4 * 4096 + random() % 3);
+    sums.resize(static_cast<pages::PageNo>(model.size()));
+    for (std::size_t at = random() % 4; at < model.size(); at += 1 + random() % 500)
+      sums.set(static_cast<pages::PageNo>(at + 1), model[at] = random());
+  }
+  for (const auto& [sums, model] : copies) {
+    ASSERT_EQ(sums.page_count(), model.size());
+    ASSERT_EQ(sums.digest(), digest_of(sums));
+    for (pages::PageNo page = 1; page <= model.size(); ++page) ASSERT_EQ(sums.at(page), model[page - 1]);
+  }
+}
+
 void write_all(SumsFile& file, PageSums& sums, pages::SumsRecord record) {
   std::vector<std::pair<std::uint32_t, base::Bytes>> blocks;
   for (const std::uint32_t block : sums.take_dirty_blocks()) blocks.emplace_back(block, sums.block(block));

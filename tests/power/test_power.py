@@ -87,6 +87,7 @@ class Node:
     def __init__(self, folder, chance, server=None):
         self.folder, self.chance, self.server = folder, chance, server
         self.program, self.client, self.env = None, None, None
+        self.sizes = (10, 100, 1000, 20000)
         self.data = server.data_dir if server else os.path.join(folder, "data")
         self.disk = Disk(self.data, DISK_SIZE, chance)
 
@@ -128,7 +129,7 @@ class Node:
             number = rows.next()
             on, sql = self.chance.choice(ways)
             try:
-                self.program.ask(sql, number, self.chance.choice((10, 100, 1000, 20000)), on=on)
+                self.program.ask(sql, number, self.chance.choice(self.sizes), on=on)
                 rows.answered(number)
             except Refused as refused:
                 if "HQL_COMMITTED" in str(refused):  # the disk failed after the sync of the log
@@ -221,9 +222,10 @@ def check_three(cluster, nodes, rows, when):
         rows.check(node.read, f"node {node.server.node_id} {when}")
 
 
-def three_nodes_at_once(workspace):
+def three_nodes_at_once(workspace, sizes=None):
     (cluster, nodes, chance), rows = begin_three(workspace, "three_nodes_at_once"), Rows()
-    cuts = scaled(2, 20, 20)
+    cuts = scaled(2, 6, 6) if sizes else scaled(2, 20, 20)
+    nodes[0].sizes = sizes or nodes[0].sizes
     try:
         for cut in range(cuts + 1):
             for node in nodes:
@@ -248,6 +250,11 @@ def three_nodes_at_once(workspace):
     finally:
         for node in nodes:
             node.power_off()
+
+
+def large_transactions(workspace):
+    """Chains (R15): the cuts meet staged frames, and checkpoints in steps."""
+    three_nodes_at_once(workspace, sizes=(2_500_000, 7_000_000))
 
 
 def one_of_three(workspace):
@@ -345,5 +352,5 @@ def on_disks(*listed):
 
 
 SCENES = scenes(*on_disks(embedded_node),
-                slow=on_disks(three_nodes_at_once, one_of_three, node_that_does_not_sync),
+                slow=on_disks(three_nodes_at_once, large_transactions, one_of_three, node_that_does_not_sync),
                 outside=on_disks(group_commit_safe, group_commit_full))

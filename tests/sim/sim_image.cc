@@ -247,6 +247,40 @@ void SimImage::publish(pages::PublishJob job, std::function<void(Status)> done) 
   go_on();
 }
 
+void SimImage::stage(const base::SharedBytes& part, const pages::StageDone& done) {
+  if (job_ && parts_.breach) parts_.breach("a part of " + name_ + " is staged while a transaction is to be published");
+  parts_.apply->post_at(parts_.env->now() + part_time_, [this, part, done] {
+    const Result<std::uint32_t> count = stage_now(*part);
+    if (!count && count.error().code != Code::kBusy) staged_.reset();
+    parts_.loop->post([count, done] { done(count); });
+  });
+}
+
+Result<std::uint32_t> SimImage::stage_now(base::ByteView payload) {
+  HQL_TRY(usable());
+  if (writer_) return base::make_error(Code::kRefused, "an old library has WRITER");
+  if (applying_ || checkpoints_waiting_ > 0) return base::make_error(Code::kBusy, name_);
+  HQL_ASSIGN(part, pages::decode_tx_part(payload));
+  if (!staged_ || staged_->origin != part.origin) staged_ = Staged{part.origin, 0, {}};
+  if (part.number != staged_->parts) return staged_->parts;
+  HQL_TRY(patch_pages(part.patches, staged_->changed));
+  HQL_TRY(wal_->write(wal_end_, payload));  // no whole record, as frames without a commit mark
+  return ++staged_->parts;
+}
+
+Status SimImage::patch_pages(const std::vector<pages::Patch>& patches, Pages& changed) {
+  for (const pages::Patch& patch : patches) {
+    if (changed.count(patch.page) == 0 && pages_.count(patch.page) != 0) {
+      HQL_TRY(check_page(patch.page));
+      changed[patch.page] = pages_[patch.page];
+    }
+    base::Bytes& image = changed[patch.page];
+    image.resize(page_size_);
+    HQL_TRY(pages::apply_patch(patch, image));
+  }
+  return base::ok();
+}
+
 void SimImage::try_publish() {
   if (!job_ || applying_) return;
   if (writer_) {
@@ -255,6 +289,12 @@ void SimImage::try_publish() {
     return;
   }
   applying_ = true;
+  if (job_->header.part_count > 0) staged_before_final_ = 0;
+  if (auto staged = std::exchange(staged_, std::nullopt); staged && staged->origin == job_->header.origin) {
+    staged_before_final_ = staged->parts;
+    job_parts_.resize(staged->parts);
+    job_pages_ = std::move(staged->changed);
+  }
   parts_.apply->post([this] { publish_now(); });
 }
 
@@ -279,6 +319,7 @@ void SimImage::published(const Status& status) {
     parts_.breach("database " + name_ + " diverged: " + status.error().message);
   job_.reset();
   job_parts_.clear();
+  job_pages_.clear();
   applying_ = false;
   if (!status && job_is_own_) pipeline_.not_published(status.error());
   parts_.loop->post([status, done = std::move(job_done_)] { done(status); });
@@ -289,23 +330,14 @@ void SimImage::published(const Status& status) {
 Status SimImage::apply(const pages::PublishJob& job) {
   if (applied_.index >= job.id.index) return base::ok();  // the local writer has published it
   if (sums_.digest() != job.header.digest_before) return stop("the old image differs");
-  Pages changed;
-  std::vector<pages::Patch> patches;
+  Pages changed = std::exchange(job_pages_, {});
   for (const base::SharedBytes& payload : job_parts_) {
+    if (!payload) continue;
     HQL_ASSIGN(part, pages::decode_tx_part(*payload));
-    patches.insert(patches.end(), part.patches.begin(), part.patches.end());
+    HQL_TRY(patch_pages(part.patches, changed));
   }
   HQL_ASSIGN(tx, pages::decode_tx(*job.payload));
-  patches.insert(patches.end(), tx.patches.begin(), tx.patches.end());
-  for (const pages::Patch& patch : patches) {
-    if (changed.count(patch.page) == 0 && pages_.count(patch.page) != 0) {
-      HQL_TRY(check_page(patch.page));
-      changed[patch.page] = pages_[patch.page];
-    }
-    base::Bytes& image = changed[patch.page];
-    image.resize(page_size_);
-    HQL_TRY(pages::apply_patch(patch, image));
-  }
+  HQL_TRY(patch_pages(tx.patches, changed));
   if (digest_with(changed, job.header.size_after) != job.header.digest_after) return stop("digest after differs");
   HQL_TRY(append_wal(job.id, changed, job.header.size_after));
   put(std::move(changed), job.header.size_after);
@@ -489,6 +521,8 @@ class Handle final : public pages::DatabaseImage {
   void publish(pages::PublishJob job, std::function<void(Status)> done) override {
     image_.publish(std::move(job), std::move(done));
   }
+  void stage(const base::SharedBytes& part, const pages::StageDone& done) override { image_.stage(part, done); }
+  void unstage() override { image_.unstage(); }
   void sync_point(std::function<void(Result<LogId>)> done) override { image_.sync_point(std::move(done)); }
   void checkpoint(std::function<void(Status)> done) override { image_.checkpoint(std::move(done)); }
   void view(std::function<void(Result<std::shared_ptr<pages::PageView>>)> done) override {

@@ -85,6 +85,8 @@ class SimImage final : public pages::DatabaseImage {
            std::uint32_t page_size);
 
   void publish(pages::PublishJob job, std::function<void(base::Status)> done) override;
+  void stage(const base::SharedBytes& part, const pages::StageDone& done) override;
+  void unstage() override { staged_.reset(); }
   void sync_point(std::function<void(base::Result<base::LogId>)> done) override;
   void checkpoint(std::function<void(base::Status)> done) override;
   void view(std::function<void(base::Result<std::shared_ptr<pages::PageView>>)> done) override;
@@ -110,6 +112,11 @@ class SimImage final : public pages::DatabaseImage {
     chain_ = parts;
     chain_pause_ = pause;
   }
+  // To stage a part takes this long.
+  void set_part_time(base::Micros time) { part_time_ = time; }
+  // How many parts of the last published chain were staged before its final entry.
+  [[nodiscard]] std::uint32_t staged_before_final() const { return staged_before_final_; }
+  [[nodiscard]] bool has_staged() const { return staged_.has_value(); }
   // Every operation id in the database, in order.
   [[nodiscard]] std::vector<std::uint64_t> operations() const { return operations_in(pages_); }
   [[nodiscard]] base::DatabaseId id() const { return id_; }
@@ -154,6 +161,12 @@ class SimImage final : public pages::DatabaseImage {
     bool allowed = false;     // committed, and to be published
     std::optional<base::Error> doomed;
     base::Micros doomed_since = 0;  // others need not wait for it since then
+  };
+  // The pages of the first parts of a chain.
+  struct Staged {
+    base::Origin origin;
+    std::uint32_t parts = 0;
+    Pages changed;
   };
   // A transaction on its way into the log.
   struct Commit {
@@ -217,6 +230,8 @@ class SimImage final : public pages::DatabaseImage {
   void end_write(const TransactionPtr& transaction, vfs::Outcome outcome);
 
   // sim_image.cc
+  base::Result<std::uint32_t> stage_now(base::ByteView payload);
+  base::Status patch_pages(const std::vector<pages::Patch>& patches, Pages& changed);
   void try_publish();
   void publish_now();
   void take_parts(const base::Result<std::vector<base::SharedBytes>>& parts);
@@ -250,13 +265,17 @@ class SimImage final : public pages::DatabaseImage {
   base::Micros think_ = 0;
   std::uint32_t chain_ = 0;
   base::Micros chain_pause_ = 0;
+  base::Micros part_time_ = 0;
+  std::uint32_t staged_before_final_ = 0;
   bool dropped_ = false;
   bool applying_ = false;
   std::optional<Writer> writer_;
   std::vector<TransactionPtr> waiting_;
   std::optional<pages::PublishJob> job_;
-  std::vector<base::SharedBytes> job_parts_;  // of its chain, as far as they were read
-  std::optional<pages::Replacement> state_;   // instead of what job_ says
+  std::vector<base::SharedBytes> job_parts_;  // of its chain, as far as they were read; null: staged
+  std::optional<Staged> staged_;
+  Pages job_pages_;                          // what was staged for it
+  std::optional<pages::Replacement> state_;  // instead of what job_ says
   std::function<void(base::Status)> job_done_;
   std::unique_ptr<base::File> wal_;
   std::uint64_t wal_end_ = 0;

@@ -10,7 +10,7 @@ hql_test(vfs
   SOURCES
     sqlite_setup.cc
     # the image
-    disk_spy.cc image_checkpoint_test.cc image_factory_test.cc image_fixture.cc image_history.cc image_keeper_test.cc
+    disk_spy.cc image_checkpoint_test.cc image_factory_test.cc image_fixture.cc image_history.cc image_keeper_test.cc large/image_test.cc
     image_power_cut_test.cc image_publish_test.cc image_recovery_test.cc image_rest_test.cc image_view_test.cc image_wal_index_test.cc image_writer_test.cc
     # the shim
     blind_insert_test.cc

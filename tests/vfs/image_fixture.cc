@@ -219,6 +219,7 @@ vfs::DatabaseParams Node::params() const {
   params.name = "app.db";
   params.id = base::DatabaseId(1);
   params.page_size = page_size_;
+  params.wal_file_max = wal_file_max;
   return params;
 }
 
@@ -248,7 +249,20 @@ base::Result<base::LogId> Node::sync_point() {
   return outcome.get_future().get();
 }
 
+base::Result<std::uint32_t> Node::stage(const base::SharedBytes& part) {
+  while (true) {
+    std::promise<base::Result<std::uint32_t>> outcome;
+    database_->stage(part, [&](base::Result<std::uint32_t> count) { outcome.set_value(std::move(count)); });
+    if (auto count = outcome.get_future().get(); count || count.error().code != base::Code::kBusy) return count;
+  }
+}
+
 base::Status Node::checkpoint() {
+  while (true)
+    if (base::Status status = checkpoint_step(); status || status.error().code != base::Code::kBusy) return status;
+}
+
+base::Status Node::checkpoint_step() {
   std::promise<base::Status> outcome;
   database_->checkpoint([&](base::Status status) { outcome.set_value(std::move(status)); });
   return outcome.get_future().get();

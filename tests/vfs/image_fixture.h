@@ -110,12 +110,15 @@ class Node {
   base::Status open(const std::vector<pages::RedoCandidate>& candidates, const pages::Adopt& adopt = {});
   base::Status publish(const pages::PublishJob& job);  // waits
   base::Result<base::LogId> sync_point();
-  base::Status checkpoint();
+  base::Result<std::uint32_t> stage(const base::SharedBytes& part);  // waits, also while the image is busy
+  base::Status checkpoint_step();
+  base::Status checkpoint();           // all steps
   void crash() { database_.reset(); }  // without close()
   void close(base::Micros deadline = INT64_MAX);
   vfs::Database& operator*() { return *database_; }
   vfs::Database* operator->() { return database_.get(); }
   [[nodiscard]] std::string path() const { return dir_ + "/app.db"; }
+  std::uint64_t wal_file_max = vfs::DatabaseParams().wal_file_max;
 
  private:
   std::string dir_;

@@ -122,6 +122,36 @@ TEST_F(PowerCut, AtEachStageOfAWalRestart_NothingAppliedIsLost) {
     EXPECT_EQ(stages.count(stage), 1u) << "no power cut before " << stage;
 }
 
+// Recovery fails if it finds a state that the log does not have.
+TEST_F(PowerCut, WhileStagingAndInCheckpointSteps_OnlyCommittedStatesAppear) {
+  source.keep_images();
+  std::vector jobs{
+      source.transact("CREATE TABLE t AS WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 50) SELECT "
+                      "zeroblob(3000) v FROM c")};
+  node.wal_file_max = 64 << 10;
+  ASSERT_OK(node.create(create));
+  ASSERT_OK(node.publish(jobs[0]));
+  ASSERT_OK(node.sync_point());
+  DiskSpy spy(live.path(), kFiles);
+  spy.before = [&](DiskCall call, const std::string& name) {
+    if (call != DiskCall::kWrite || random() % 3 == 0) cut(spy, "a call for " + name);
+  };
+  pages::TxPart aborted{base::DatabaseId(1), {base::Incarnation(9), 1, 1}, {}, {}, 0, {}};
+  for (pages::PageNo page = 1; page <= 40; ++page) aborted.patches.push_back({page, pages::PatchKind::kZeros, {}});
+  ASSERT_OK(node.stage(base::share(pages::encode(aborted))));
+  node->unstage();
+  ASSERT_OK(node.checkpoint());
+  recover_all(jobs);
+
+  jobs.push_back(source.transact_chain("UPDATE t SET v = randomblob(3000)", 3));
+  for (const base::SharedBytes& part : source.parts) ASSERT_OK(node.stage(part));
+  ASSERT_OK(node.publish(jobs[1]));
+  ASSERT_OK(node.checkpoint());
+  spy.before = nullptr;
+  EXPECT_EQ(stages.size(), kFiles.size());
+  recover_all(jobs);
+}
+
 // R13: a database whose sync failed is never restarted over: the WAL stays whole until recovery has read it.
 TEST_F(PowerCut, FailedSyncOfTheDatabase_KeepsTheWal) {
   const auto jobs = make_history(source, 12);

@@ -1,4 +1,4 @@
-// Backfill: copies the frames of a WAL into its database file by SQLite's checkpoint, and knows how much is left (ARCHITECTURE 7).
+// Backfill: copies the frames of a WAL into its database file, and knows how much is left (ARCHITECTURE 7).
 // Maintenance lane and close(). checkpoint.cc decides when, and with which locks.
 #pragma once
 
@@ -18,7 +18,11 @@ class Backfill {
 
   // Whether a checkpoint has something to do. If not, it must not begin.
   [[nodiscard]] static Left left(WalIndex& index);
-  // `mode` is SQLite's. True: every frame is in the database. The error has SQLite's code.
+  // 0 also when that is not known.
+  [[nodiscard]] static FrameNo frames_left(const WalIndex& index);
+  // Copies the next frames up to `last` without SQLite, and does not sync. No reader may need older pages.
+  base::Status copy_frames(WalIndex& index, FrameNo last, int wal_fd, int database_fd, std::uint32_t page_size);
+  // By SQLite's checkpoint. `mode` is SQLite's. True: every frame is in the database. The error has SQLite's code.
   base::Result<bool> copy(sqlite3* connection, int mode);
   // SQLite has written to the database file.
   void wrote(int fd, std::uint64_t offset, std::uint64_t size) { writeback_.wrote(fd, offset, size); }

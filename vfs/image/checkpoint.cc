@@ -33,8 +33,10 @@ base::Status wait_for(base::Future<base::Status>& slot, base::Micros deadline, c
 
 void DatabaseImpl::checkpoint(std::function<void(base::Status)> done) {
   post(params_.maintenance, [this, done = std::move(done)]() mutable {
-    report<base::Status>(std::move(done),
-                         is_at_rest() ? base::ok() : checkpoint_now(params_.env->now() + kWriterWaitMax));
+    const auto more = is_at_rest() ? false : checkpoint_step(params_.env->now() + kWriterWaitMax);
+    base::Status status = more ? base::ok() : more.error();
+    if (more && *more) status = base::make_error(base::Code::kBusy, "the checkpoint goes on");
+    report(std::move(done), std::move(status));
   });
 }
 
@@ -50,22 +52,27 @@ base::Status DatabaseImpl::hold_log(base::Micros deadline) {
   return wait_for(*slot, deadline, "the log is still being synced");
 }
 
-void DatabaseImpl::ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) {
-  OwnerGate* const gate = params_.gate;
-  const auto run = [this, gate, mode, done] {
+// The log is held.
+void DatabaseImpl::checkpoint_in_steps(CheckpointMode mode, const std::function<void(base::Status)>& done) {
+  post(params_.maintenance, [this, mode, done] {
     base::Status status = repair_files();  // a connection that has found wrong files asks for a checkpoint
     if (status) status = check_version();
     const base::Micros writer_deadline = params_.env->now() + (mode == CheckpointMode::kTruncate ? kWriterWaitMax : 0);
-    if (status && !is_at_rest()) status = checkpoint_now(writer_deadline, mode);
-    if (gate != nullptr) gate->release_log();
-    done(std::move(status));
-  };
-  if (gate == nullptr) return post(params_.maintenance, run);
-  gate->hold_log([this, gate, done, run, outstanding = outstanding_](const base::Status& held) {
+    const auto more = status && !is_at_rest() ? checkpoint_step(writer_deadline, mode) : false;
+    if (more && *more) return checkpoint_in_steps(mode, done);
+    if (params_.gate != nullptr) params_.gate->release_log();
+    done(more ? std::move(status) : more.error());
+  });
+}
+
+void DatabaseImpl::ask_checkpoint(CheckpointMode mode, std::function<void(base::Status)> done) {
+  OwnerGate* const gate = params_.gate;
+  if (gate == nullptr) return checkpoint_in_steps(mode, done);
+  gate->hold_log([this, gate, mode, done, outstanding = outstanding_](const base::Status& held) {
     if (!held) return done(held);
     bool posted = false;
     while_alive(outstanding, [&] {
-      post(params_.maintenance, run);
+      checkpoint_in_steps(mode, done);
       posted = true;
     });
     if (posted) return;
@@ -84,47 +91,54 @@ base::Status DatabaseImpl::run_checkpoint(CheckpointMode mode, base::Micros dead
   return wait_for(*slot, deadline, "the checkpoint of " + params_.name + " is still running");
 }
 
-base::Status DatabaseImpl::checkpoint_now(base::Micros writer_deadline, CheckpointMode mode) {
+base::Result<bool> DatabaseImpl::checkpoint_step(base::Micros writer_deadline, CheckpointMode mode) {
   const bool waits_for_writers = writer_deadline > params_.env->now();
   // First record the base. Afterwards the WAL may be restarted, but then everything in it is in the database.
-  const auto base = sync_point_now();
-  if (!base) return base.error();
-  if (base::sqlite_is_gone()) return base::ok();
-  // A large transaction leaves a long file behind, also when it was rolled back.
+  HQL_TRY(sync_point_now());
+  if (base::sqlite_is_gone()) return false;
   const bool must_truncate = mode == CheckpointMode::kTruncate;
+  const auto unless_hindered = [&](base::Result<bool> more) {
+    if (must_truncate && more && !*more && wal_file_size() > 0)
+      more = named(base::make_error(base::Code::kBusy, "a transaction needs the -wal"));
+    return more;
+  };
+  const bool was_cut = cut_step(writer_deadline);
+  if (much_is_left()) return unless_hindered(copy_step());
+  if (was_cut) return true;
+  // A large transaction leaves a long file behind, also when it was rolled back.
   const bool truncates = wal_file_size() > (must_truncate ? 0 : params_.wal_file_max);
   const Backfill::Left left = Backfill::left(*index_);
-  if (left == Backfill::Left::kNothing && !truncates) return base::ok();
+  if (left == Backfill::Left::kNothing && !truncates) return false;
   // Frames that writers add make a backfill longer. So when the WAL is long already, writers wait from its beginning.
-  // But after a large transaction they would wait too long, and most of the work is done beside them.
+  // But after a large transaction the sync of the database may take long, and is done beside them.
   const auto header = index_->header();
   const std::uint64_t length = header ? std::uint64_t{header->max_frame} * params_.page_size : 0;
-  const bool much_is_left = length > std::uint64_t{index_->backfilled()} * params_.page_size + params_.wal_file_max;
-  if (left == Backfill::Left::kSome && (length <= params_.wal_file_max / 2 || much_is_left || !waits_for_writers)) {
+  const bool writers_wait =
+      waits_for_writers && length > params_.wal_file_max / 2 && length <= 2 * params_.wal_file_max;
+  if (left == Backfill::Left::kSome && (!writers_wait || is_staging())) {
     HQL_ASSIGN(all, backfill(SQLITE_CHECKPOINT_PASSIVE));
     // `all` does not include what a writer has appended in the meantime.
     if (all && Backfill::left(*index_) == Backfill::Left::kNothing && !truncates) {
       const base::MutexLock lock(mutex_);
-      if (is_free()) return base::ok();
+      if (is_free()) return false;
       // The read lock of an open write transaction lets no restart happen, and its commit leaves more to copy.
       writer_deadline = std::min(writer_deadline, params_.env->now() + kWriterWaitMax);
     }
   }
   // Under load a PASSIVE checkpoint never reaches the end, and the WAL would grow
   // for ever. So do the rest while nobody can append. Do not wait for readers.
-  base::Status unfinished =
-      must_truncate ? named(base::make_error(base::Code::kBusy, "a transaction needs the -wal")) : base::ok();
-  if (!lock_for_maintenance(writer_deadline)) return unfinished;
-  base::Status status = base::ok();
-  if (const auto sound = sound_header(); !sound && sound.error().code == base::Code::kDiverged)
-    status = named(sound.error());
-  else if (const auto rest = backfill_rest(); !rest)
-    status = rest.error();
-  else if (*rest && truncates)
-    status = truncate_wal();
-  if (status && must_truncate && wal_file_size() > 0) status = unfinished;
+  if (is_staging() || !lock_for_maintenance(writer_deadline)) return unless_hindered(false);
+  base::Result<bool> more = unless_hindered(checkpoint_locked(truncates));
   unlock_for_maintenance();
-  return status;
+  return more;
+}
+
+base::Result<bool> DatabaseImpl::checkpoint_locked(bool truncates) {
+  if (const auto sound = sound_header(); !sound && sound.error().code == base::Code::kDiverged)
+    return named(sound.error());
+  if (much_is_left()) return true;  // a large transaction had WRITER before
+  HQL_ASSIGN(all, backfill_rest());
+  return all && truncates && !is_staging() ? empty_long_wal() : false;
 }
 
 std::uint64_t DatabaseImpl::wal_file_size() const {
@@ -171,16 +185,20 @@ bool DatabaseImpl::applier_fills_wal() {
 
 // Returns true when every frame is in the database.
 base::Result<bool> DatabaseImpl::backfill(int mode) {
+  return write_database([this, mode] { return backfill_.copy(connection_.get(), mode); });
+}
+
+base::Result<bool> DatabaseImpl::write_database(const std::function<base::Result<bool>()>& write) {
   HQL_TRY(require_syncs_ok());
   const bool is_own = !has_foreign_version();  // else only check_version() lets connections read again
   if (is_own) HQL_TRY(write_version(keeper_.shm_fd(), kNoVersion));
   own_files_.before_write();
-  auto all = backfill_.copy(connection_.get(), mode);
+  auto all = write();
   own_files_.after_write();
   if (is_own && all) HQL_TRY(write_version(keeper_.shm_fd(), version_of(keeper_.database_fd())));
   if (all) return all;
   // We do not know which write or sync has failed, so none is tried again (R13).
-  if ((all.error().sqlite_code & 0xff) == SQLITE_IOERR) note_failed_sync();
+  if ((all.error().sqlite_code & 0xff) == SQLITE_IOERR || all.error().code == base::Code::kIo) note_failed_sync();
   return named(all.error());
 }
 

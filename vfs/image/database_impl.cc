@@ -143,6 +143,7 @@ pages::ImageStatus DatabaseImpl::status() {
       status.doomed_since = old_library_.open->stuck_since;
       break;
     case Holder::kApplier:
+    case Holder::kStager:
       status.writer = "applier";
       break;
     case Holder::kMaintenance:
@@ -231,6 +232,10 @@ bool DatabaseImpl::has_ended() {
 }
 
 void DatabaseImpl::close_wal() {
+  {
+    const base::MutexLock lock(mutex_);
+    staged_.reset();
+  }
   for (int* const fd : {&wal_fd_, &wal_writeback_fd_})
     if (*fd >= 0) ::close(std::exchange(*fd, -1));
 }
@@ -271,10 +276,13 @@ void DatabaseImpl::close(base::Micros deadline) {
     const base::MutexLock lock(mutex_);
     // The applier's lane was stopped before it could run its task.
     if (wal_lock_.holder() == Holder::kApplier) hand_over();
+    staged_.reset();
   }
-  if (clean) {
-    if (const base::Status status = checkpoint_now(deadline); !status)
-      base::log_warn("database " + params_.name + ": " + status.error().message);
+  while (clean) {
+    const auto more = checkpoint_step(deadline);
+    if (!more) base::log_warn("database " + params_.name + ": " + more.error().message);
+    if (!more || !*more) break;
+    clean = base::posix_env().now() < deadline;
   }
   {
     const base::MutexLock lock(mutex_);

@@ -5,7 +5,7 @@
 //   database_view.cc    a state for snapshots and backups        recovery.cc       create, open, position by digest
 //   rest.cc             files that nobody uses are closed        rot.cc            pages with other bytes than were written
 //   database_pipeline.cc  the pipeline of writers                ../old_library/     libraries without private WALs
-//   ../repair/          files that were deleted or replaced
+//   ../repair/          files that were deleted or replaced          ../large/         staged frames, checkpoints in steps
 //
 // These classes own parts of its state: Pipeline (the write lock and the pending transactions), WalLock (WRITER), FileUse (open or
 // at rest), Backfill (how far checkpoints have come), OwnFiles (which files are its own) and OldLibraryWriter.
@@ -15,6 +15,7 @@
 // nobody else waits for it. Take sums_mutex_ before mutex_.
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <optional>
 #include <set>
@@ -32,7 +33,7 @@
 #include "vfs/image/wal_lock.h"
 #include "vfs/image/wal_room.h"
 #include "vfs/image/wal_writer.h"
-#include "vfs/image/writeback.h"
+#include "vfs/large/frames.h"
 #include "vfs/repair/own_files.h"
 
 namespace vfs {
@@ -66,6 +67,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
 
   // --- pages::DatabaseImage ---
   void publish(pages::PublishJob job, std::function<void(base::Status)> done) override;
+  void stage(const base::SharedBytes& part, const pages::StageDone& done) override;
+  void unstage() override;
   void sync_point(std::function<void(base::Result<base::LogId>)> done) override;
   void checkpoint(std::function<void(base::Status)> done) override;
   void view(std::function<void(base::Result<std::shared_ptr<pages::PageView>>)> done) override;
@@ -235,7 +238,8 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Status append_part(Publication& publication);
   void end_publish(const Parked& parked, base::Status status);
   base::Status begin(Publication& publication);
-  base::Status append(Publication& publication, const std::vector<pages::Patch>& patches);
+  base::Result<std::unique_ptr<Frames>> begin_frames(const base::Origin& origin);
+  base::Status append(Frames& frames, const std::vector<pages::Patch>& patches);
   base::Status finish(Publication& publication);
   base::Status apply(const pages::Replacement& state);
   void begin_publish(Parked parked) REQUIRES(mutex_);
@@ -243,10 +247,25 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Result<WalIndexHeader> sound_header();
   base::Result<WalIndexHeader> writable_header();
   base::Result<WalIndexHeader> start_wal(WalIndexHeader header);
-  base::Status patch_page(const pages::Patch& patch, pages::PageNo size_after, base::MutableByteView image);
+  base::Status patch_page(const pages::Patch& patch, base::MutableByteView image);
   base::Status read_committed(const WalIndexHeader& header, pages::PageNo page, base::MutableByteView out,
                               FrameNo first = 1);
   base::Status checked_page(pages::PageNo page, base::MutableByteView out, bool as_readers);
+
+  // ../large/stage.cc
+  base::Status lock_for_staging();
+  // Null: nothing of this chain is staged.
+  base::Result<std::unique_ptr<Frames>> stage_locked(base::ByteView payload);
+  // With WRITER. Null: there are none of this chain that can be continued. Others are discarded.
+  std::unique_ptr<Frames> take_staged(const base::Origin& origin);
+
+  // ../large/checkpoint_steps.cc. A step returns true if the checkpoint has come further, and goes on.
+  [[nodiscard]] bool much_is_left();
+  base::Result<bool> copy_step();
+  base::Result<bool> empty_long_wal();
+  bool cut_step(base::Micros writer_deadline);
+  void cut_wal_in_steps();
+  [[nodiscard]] bool is_staging();
 
   // rot.cc
   void found_rot(pages::PageNo page, std::uint64_t hash, const std::string& why) REQUIRES(mutex_);
@@ -269,7 +288,11 @@ class DatabaseImpl final : public Database, private InternalHooks {
 
   // checkpoint.cc; maintenance lane, close()
   base::Status hold_log(base::Micros deadline);
-  base::Status checkpoint_now(base::Micros writer_deadline, CheckpointMode mode = CheckpointMode::kPassive);
+  // True: more steps follow.
+  base::Result<bool> checkpoint_step(base::Micros writer_deadline, CheckpointMode mode = CheckpointMode::kPassive);
+  base::Result<bool> checkpoint_locked(bool truncates);
+  void checkpoint_in_steps(CheckpointMode mode, const std::function<void(base::Status)>& done);
+  base::Result<bool> write_database(const std::function<base::Result<bool>()>& write);
   [[nodiscard]] std::uint64_t wal_file_size() const;
   base::Status truncate_wal();
   base::Result<bool> backfill(int mode);
@@ -313,6 +336,10 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Mutex mutex_;
   base::CondVar changed_;  // wal_lock_, files_, applied_ or state_ changed
   WalLock wal_lock_ GUARDED_BY(mutex_);
+  std::unique_ptr<Frames> staged_ GUARDED_BY(mutex_);   // of an open chain, while nobody works on them
+  base::LogId checkpoint_asked_at_ GUARDED_BY(mutex_);  // applied_, when staging last asked for a checkpoint
+  bool staging_awaits_checkpoint_ GUARDED_BY(mutex_) = false;
+  std::atomic<bool> wal_has_dead_tail_{false};  // much of the file may lie behind the last committed frame
   OldLibraryWriter old_library_ GUARDED_BY(mutex_);
   std::set<Connection*> attached_ GUARDED_BY(mutex_);
   std::vector<std::weak_ptr<WalView>> views_ GUARDED_BY(mutex_);

@@ -49,6 +49,9 @@ base::Result<std::shared_ptr<pages::PageView>> DatabaseImpl::try_view(base::Conn
   }
   const auto before = index->header();
   if (!execute(connection.get(), "BEGIN; SELECT 1 FROM sqlite_schema LIMIT 1")) return none;
+  // A restart of the WAL changes the header before this count.
+  moment.backfilled = index->backfilled();
+  __atomic_thread_fence(__ATOMIC_SEQ_CST);
   const auto after = index->header();
   if (!before || !after || !(*before == *after)) return none;
   moment.header = *after;

@@ -102,6 +102,8 @@ class ListedImage final : public pages::DatabaseImage {
   void publish(pages::PublishJob job, std::function<void(base::Status)> done) override {
     database_->publish(std::move(job), std::move(done));
   }
+  void stage(const base::SharedBytes& part, const pages::StageDone& done) override { database_->stage(part, done); }
+  void unstage() override { database_->unstage(); }
   void sync_point(std::function<void(base::Result<base::LogId>)> done) override {
     database_->sync_point(std::move(done));
   }

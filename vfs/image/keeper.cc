@@ -234,6 +234,14 @@ bool Keeper::lock_readers_out() {
 
 void Keeper::unlock_readers() { (void)set_lock(shm_fd_, F_UNLCK, kShmRead0, 5); }
 
+bool Keeper::has_reader(int reader) const {
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  lock.l_start = kShmRead0 + reader;
+  lock.l_len = 1;
+  return ::fcntl(shm_fd_, F_OFD_GETLK, &lock) != 0 || lock.l_type != F_UNLCK;
+}
+
 void Keeper::release() {
   if (!held_) return;
   held_ = false;

@@ -50,6 +50,8 @@ class Keeper {
   // the WAL, and it may be restarted. False: somebody reads it.
   bool lock_readers_out();
   void unlock_readers();
+  // Whether anybody has READ(reader). True also when the system does not say.
+  [[nodiscard]] bool has_reader(int reader) const;
 
   // Releases the locks. The descriptors stay open. Idempotent.
   void release();

@@ -23,6 +23,7 @@ class WalView final : public pages::PageView {
   struct Moment {
     base::LogId applied;
     WalIndexHeader header;
+    FrameNo backfilled = 0;
   };
 
   WalView(base::Connection connection, std::unique_ptr<WalIndex> index, const Moment& moment, pages::PageSums sums,
@@ -33,9 +34,7 @@ class WalView final : public pages::PageView {
         database_fd_(database_fd),
         page_size_(page_size),
         connection_(std::move(connection)),
-        index_(std::move(index)) {
-    in_database_ = index_->backfilled() >= moment.header.max_frame;
-  }
+        index_(std::move(index)) {}
 
   base::LogId at() const override { return moment_.applied; }
   const pages::PageSums& sums() const override { return sums_; }
@@ -55,7 +54,6 @@ class WalView final : public pages::PageView {
   const int wal_fd_;
   const int database_fd_;
   const std::uint32_t page_size_;
-  bool in_database_ = false;  // no page needs the -wal
   base::Mutex mutex_;
   base::Connection connection_ GUARDED_BY(mutex_);
   std::unique_ptr<WalIndex> index_ GUARDED_BY(mutex_);

@@ -20,8 +20,9 @@ base::Error diverged(const std::string& what) { return base::make_error(base::Co
 
 // Several parts of a chain may patch the same page. The last one counts.
 void keep_last_of_each(ChangedPages& changed) {
-  std::stable_sort(changed.begin(), changed.end(),
-                   [](const auto& left, const auto& right) { return left.first < right.first; });
+  const auto by_page = [](const auto& left, const auto& right) { return left.first < right.first; };
+  if (!std::is_sorted(changed.begin(), changed.end(), by_page))
+    std::stable_sort(changed.begin(), changed.end(), by_page);
   std::size_t kept = 0;
   for (std::size_t i = 0; i < changed.size(); ++i) {
     if (i + 1 < changed.size() && changed[i + 1].first == changed[i].first) continue;
@@ -60,20 +61,13 @@ void DatabaseImpl::replace(pages::Replacement state, std::function<void(base::St
   go_on(lock);
 }
 
-// Nobody sees the frames before finish(). If the object is destroyed earlier, they
-// are only bytes behind the last committed frame (vfs/image/wal_writer.h).
 struct DatabaseImpl::Publication {
   explicit Publication(Parked what) : parked(std::move(what)) {}
 
   const Parked parked;
-  WalIndexHeader start;
-  std::optional<WalAppender> appender;  // empty: there is nothing to publish
+  std::unique_ptr<Frames> frames;  // null: there is nothing to publish
   pages::PageNo size_before = 0;
-  ChangedPages changed;
-  base::Bytes image;
-  Writeback writeback;
-  std::uint32_t parts = 0;              // of a chain, appended so far
-  std::vector<base::SharedBytes> read;  // those after them, the next one last
+  std::vector<base::SharedBytes> read;  // parts that `frames` lacks, the next one last
 };
 
 void DatabaseImpl::begin_publish(Parked parked) {
@@ -103,7 +97,7 @@ void DatabaseImpl::publish_here(const PublicationPtr& publication) {
   base::Status status;
   try {
     status = begin(*publication);
-    if (status && publication->appender) status = finish(*publication);
+    if (status && publication->frames) status = finish(*publication);
   } catch (const std::bad_alloc&) {
     return post(params_.apply,
                 [this, publication] { run_publish(std::make_shared<Publication>(publication->parked)); });
@@ -116,7 +110,7 @@ void DatabaseImpl::run_publish(const PublicationPtr& publication) {
   if (const base::Status awake = wake(); !awake) return end_publish(parked, awake);
   if (parked.state) return end_publish(parked, apply(*parked.state));
   const base::Status begun = begin(*publication);
-  if (!begun || !publication->appender) return end_publish(parked, begun);
+  if (!begun || !publication->frames) return end_publish(parked, begun);
   next_part(publication);
 }
 
@@ -124,10 +118,10 @@ void DatabaseImpl::run_publish(const PublicationPtr& publication) {
 // of its own: in between the lane does what other databases have to do.
 void DatabaseImpl::next_part(const PublicationPtr& publication) {
   const Parked& parked = publication->parked;
-  if (publication->parts >= parked.job.header.part_count) return end_publish(parked, finish(*publication));
+  if (publication->frames->parts >= parked.job.header.part_count) return end_publish(parked, finish(*publication));
   if (!publication->read.empty())
     return post(params_.apply, [this, publication] { end_or_go_on(publication, append_part(*publication)); });
-  parked.job.read_parts(publication->parts, [this, publication, ticket = ticket()](PartsRead parts) {
+  parked.job.read_parts(publication->frames->parts, [this, publication, ticket = ticket()](PartsRead parts) {
     post(params_.apply, [this, publication, parts = std::move(parts)] {
       if (parts) publication->read.assign(parts->rbegin(), parts->rend());
       end_or_go_on(publication, parts ? append_part(*publication) : base::Status(parts.error()));
@@ -147,10 +141,10 @@ base::Status DatabaseImpl::append_part(Publication& publication) {
   }
   HQL_ASSIGN(part, pages::decode_tx_part(base::view_of(publication.read.back())));
   publication.read.pop_back();
-  if (part.number != publication.parts || part.origin != publication.parked.job.header.origin)
+  if (part.number != publication.frames->parts || part.origin != publication.parked.job.header.origin)
     return diverged("part " + std::to_string(part.number) + " is out of place");
-  ++publication.parts;
-  return append(publication, part.patches);
+  ++publication.frames->parts;
+  return append(*publication.frames, part.patches);
 }
 
 void DatabaseImpl::end_publish(const Parked& parked, base::Status status) {
@@ -171,7 +165,7 @@ void DatabaseImpl::end_publish(const Parked& parked, base::Status status) {
   loop->post_and_help([done = parked.done, status = std::move(status)] { done(status); });
 }
 
-// Leaves `appender` empty when the transaction is published already.
+// Leaves `frames` null when the transaction is published already.
 base::Status DatabaseImpl::begin(Publication& publication) {
   const pages::PublishJob& job = publication.parked.job;
   const pages::TxHeader& header = job.header;
@@ -186,23 +180,32 @@ base::Status DatabaseImpl::begin(Publication& publication) {
   }
   if (header.page_size != params_.page_size)
     return diverged("a transaction has pages of " + std::to_string(header.page_size) + " bytes");
-  HQL_ASSIGN(start, writable_header());
-  if (header.part_count > 0)
-    HQL_TRY(WalRoom::expect(wal_fd_, frame_offset(start.max_frame + header.patch_count + 1, params_.page_size)));
-  publication.start = start;
-  publication.appender.emplace(wal_fd_, *index_, start, params_.page_size);
-  publication.image.resize(params_.page_size);
-  return base::ok();
+  publication.frames = take_staged(header.origin);
+  if (!publication.frames) {
+    HQL_ASSIGN(frames, begin_frames(header.origin));
+    publication.frames = std::move(frames);
+  }
+  if (header.part_count == 0) return base::ok();
+  wal_has_dead_tail_ = false;
+  const FrameNo last = publication.frames->shown.max_frame + header.patch_count;
+  return WalRoom::expect(wal_fd_, frame_offset(last + 1, params_.page_size));
 }
 
-base::Status DatabaseImpl::append(Publication& publication, const std::vector<pages::Patch>& patches) {
-  base::Bytes& image = publication.image;
+base::Result<std::unique_ptr<Frames>> DatabaseImpl::begin_frames(const base::Origin& origin) {
+  HQL_ASSIGN(start, writable_header());
+  HQL_ASSIGN(shown, index_->header());
+  return std::make_unique<Frames>(
+      Frames{{wal_fd_, *index_, start, params_.page_size}, shown, base::Bytes(params_.page_size), origin});
+}
+
+base::Status DatabaseImpl::append(Frames& frames, const std::vector<pages::Patch>& patches) {
+  base::Bytes& image = frames.image;
   for (const pages::Patch& patch : patches) {
-    HQL_TRY(patch_page(patch, publication.parked.job.header.size_after, image));
-    publication.changed.emplace_back(patch.page, pages::page_hash(patch.page, image));
-    HQL_TRY(publication.appender->add(patch.page, image));
-    publication.writeback.wrote(wal_writeback_fd_, frame_offset(publication.appender->last_frame(), params_.page_size),
-                                image.size());
+    HQL_TRY(patch_page(patch, image));
+    frames.changed.emplace_back(patch.page, pages::page_hash(patch.page, image));
+    HQL_TRY(frames.appender.add(patch.page, image));
+    frames.writeback.wrote(wal_writeback_fd_, frame_offset(frames.appender.last_frame(), params_.page_size),
+                           image.size());
   }
   return base::ok();
 }
@@ -210,10 +213,14 @@ base::Status DatabaseImpl::append(Publication& publication, const std::vector<pa
 base::Status DatabaseImpl::finish(Publication& publication) {
   const pages::PublishJob& job = publication.parked.job;
   const pages::TxHeader& header = job.header;
-  WalAppender& appender = *publication.appender;
-  ChangedPages& changed = publication.changed;
+  Frames& frames = *publication.frames;
+  WalAppender& appender = frames.appender;
+  ChangedPages& changed = frames.changed;
   HQL_ASSIGN(tx, pages::decode_tx(base::view_of(job.payload)));
-  HQL_TRY(append(publication, tx.patches));
+  HQL_TRY(append(frames, tx.patches));
+  for (const auto& [page, hash] : changed)
+    if (page > header.size_after)
+      return diverged("page " + std::to_string(page) + " lies beyond the end that its transaction leaves");
   if (changed.size() != header.patch_count)
     return diverged("a transaction of " + std::to_string(header.patch_count) + " patches came with " +
                     std::to_string(changed.size()));
@@ -227,8 +234,8 @@ base::Status DatabaseImpl::finish(Publication& publication) {
   }
   // The database only became shorter. A commit mark needs a frame, so write page 1 again.
   if (appender.frame_count() == 0 && header.size_after != publication.size_before) {
-    HQL_TRY(read_committed(publication.start, 1, publication.image));
-    HQL_TRY(appender.add(1, publication.image));
+    HQL_TRY(read_committed(frames.shown, 1, frames.image));
+    HQL_TRY(appender.add(1, frames.image));
   }
   if (appender.frame_count() > 0) {
     HQL_TRY(wal_room_.reserve(wal_fd_, frame_offset(appender.last_frame() + 1, params_.page_size)));
@@ -245,6 +252,7 @@ base::Status DatabaseImpl::apply(const pages::Replacement& state) {
   {
     const base::MutexLock lock(mutex_);
     if (state_ == pages::ImageState::kDropped) return usable();
+    staged_.reset();
   }
   HQL_ASSIGN(start, writable_header());
   WalAppender appender(wal_fd_, *index_, start, params_.page_size);
@@ -282,10 +290,7 @@ base::Status DatabaseImpl::apply(const pages::Replacement& state) {
   return base::ok();
 }
 
-base::Status DatabaseImpl::patch_page(const pages::Patch& patch, pages::PageNo size_after,
-                                      base::MutableByteView image) {
-  if (patch.page > size_after)
-    return diverged("page " + std::to_string(patch.page) + " lies beyond the end that its transaction leaves");
+base::Status DatabaseImpl::patch_page(const pages::Patch& patch, base::MutableByteView image) {
   if (patch.page == pages::lock_byte_page(params_.page_size)) return diverged("a patch of the lock-byte page");
   if (patch.kind == pages::PatchKind::kRuns) HQL_TRY(committed_page(patch.page, image));
   return pages::apply_patch(patch, image);

@@ -36,7 +36,7 @@ bool DatabaseImpl::is_open() {
 
 bool DatabaseImpl::is_unused() const {
   return files_.is_open() && state_ == pages::ImageState::kOk && !stopping_ && attached_.empty() && is_free() &&
-         !wal_lock_.parked() && !old_library_.owed && !wal_lock_.is_wanted() &&
+         !wal_lock_.parked() && !old_library_.owed && !wal_lock_.is_wanted() && !staged_ &&
          std::all_of(views_.begin(), views_.end(), [](const auto& view) { return view.expired(); });
 }
 
@@ -99,6 +99,10 @@ void DatabaseImpl::rest_now() {
 // With WRITER. False: a reader needs the `-wal`, or something is wrong, which the next checkpoint says.
 bool DatabaseImpl::empty_wal() {
   if (!sync_point_now() || base::sqlite_is_gone()) return false;
+  if (much_is_left()) {
+    (void)copy_step();
+    return false;
+  }
   struct stat wal {};
   if (::fstat(wal_fd_, &wal) != 0) return false;
   if (wal.st_size > 0) {

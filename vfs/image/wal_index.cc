@@ -204,13 +204,13 @@ void WalIndex::set_read_mark(int reader, FrameNo frame) {
   store32(first_ + kReadMarks + static_cast<std::size_t>(reader) * 4, frame);
 }
 
-base::Result<bool> WalIndex::all_backfilled() const {
+base::Result<FrameNo> WalIndex::frames_left() const {
   // Read in this order. A restart publishes its header before it sets the count
   // to 0 (walRestartHdr). So we never see that 0 together with the old header.
   const FrameNo done = backfilled();
   __atomic_thread_fence(__ATOMIC_SEQ_CST);
   HQL_ASSIGN(live, header());
-  return done >= live.max_frame;
+  return done < live.max_frame ? live.max_frame - done : 0;
 }
 
 base::Result<FrameNo> WalIndex::find(pages::PageNo page, FrameNo max_frame, FrameNo min_frame) {

@@ -8,7 +8,7 @@
 // the region). aHash is a hash table of i + 1 with open addressing on page * 383.
 // All numbers in the byte order of the machine.
 // One thread at a time uses an object: the holder of WRITER that of the node, a connection its own.
-// The maintenance lane also calls backfilled() and all_backfilled().
+// The maintenance lane also calls backfilled() and frames_left().
 #pragma once
 
 #include <cstdint>
@@ -80,9 +80,9 @@ class WalIndex {
   // Marks 1 to kReaders - 1. Who sets one holds its lock exclusively.
   [[nodiscard]] FrameNo read_mark(int reader) const;
   void set_read_mark(int reader, FrameNo frame);
-  // Whether every committed frame is in the database. The answer is right even
+  // How many committed frames the database lacks. The answer is never too high, even
   // while somebody publishes or restarts the WAL. kCorrupt as for header().
-  [[nodiscard]] base::Result<bool> all_backfilled() const;
+  [[nodiscard]] base::Result<FrameNo> frames_left() const;
   // SQLite's walFindFrame: the last frame at or below `max_frame` with
   // this page. 0 when there is none. Frames before `min_frame` may be overlooked. kIo when a region cannot be mapped.
   base::Result<FrameNo> find(pages::PageNo page, FrameNo max_frame, FrameNo min_frame = 1);

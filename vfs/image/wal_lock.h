@@ -18,7 +18,7 @@ namespace vfs {
 
 class WalLock {
  public:
-  enum class Holder : std::uint8_t { kNone, kApplier, kMaintenance, kOldLibrary };
+  enum class Holder : std::uint8_t { kNone, kApplier, kStager, kMaintenance, kOldLibrary };
   // Work for the applier.
   struct Parked {
     pages::PublishJob job;

@@ -14,6 +14,7 @@ base::Status DatabaseImpl::lock_writer_after(Connection& connection, base::LogId
     const bool is_alone = pipeline_.is_idle() || (pipeline_.writer() == &connection && pipeline_.pending_frames() == 0);
     if (wal_lock_.is_free() && is_alone && !old_library_.owed && applied_.index >= through.index) {
       wal_lock_.take(Holder::kOldLibrary);
+      staged_.reset();  // its frames take their place
       old_library_.open = {.connection = &connection, .since = params_.env->now()};
       return base::ok();
     }

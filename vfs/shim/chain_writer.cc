@@ -14,7 +14,7 @@ namespace {
 constexpr std::size_t kPatchOverhead = 16;  // about what a patch takes besides its body
 // A patch counts for at least this part of its page. So a part never means
 // too much work at once for the appliers, which write whole pages.
-constexpr std::size_t kPageShare = 16;
+constexpr std::size_t kPageShare = 4;
 
 // Parts stay in the log until it is compacted. So a transaction whose pages have no room is refused before its first part.
 base::Status fits_on_disk(const ShimConnection& connection) {

@@ -1,12 +1,16 @@
 """Transactions that are larger than the memory that a node may take for them (ARCHITECTURE, R15): on the leader of three real processes, while
 another database is written through a follower. By hand: HQL_TEST_SCALE=hour, which is 1 GiB."""
+import json
 import os
+import signal
 import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, STEADY, Cluster, read_plain, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
-from harness.hosts import Refused  # noqa: E402
+from harness.hosts import Python, Refused  # noqa: E402
+from harness.http_client import api  # noqa: E402
+from harness.http_client import ask as ask_http  # noqa: E402
 from harness.large import Leader, Memory, make_source  # noqa: E402
 
 MEGABYTES = scaled(200, 1024, 4096)
@@ -135,4 +139,53 @@ def ended_in_the_middle(workspace):
         cluster.kill()
 
 
-SCENES = scenes(slow=(ended_in_the_middle,), soak=(any_size,))
+def fresh_count(server, database, timeout="60s"):
+    return ask_http(api(server), f"/db/{database}/query?level=linearizable&timeout={timeout}&q=SELECT+count(*)+FROM+t")[1]
+
+
+def served_while_frames_are_written(workspace):
+    """The writer stands still in the middle of its commit, with frames in the -wal of every node."""
+    cluster = Cluster(workspace, 3, STEADY).start(HQL_FAULT="image.wal_write:delay_ms=10").wait_healthy()
+    origin = cluster.followers()[0]
+    origin.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", db="big.db")
+    cluster.wait_equal("big.db")
+    writer = Python(workspace.path, errors=os.path.join(workspace.path, "host.err"))
+
+    def wal_sizes():
+        return [os.path.getsize(server.file("big.db") + "-wal") for server in cluster.servers]
+
+    try:
+        writer.ask("SELECT hql_start(?)", origin.config)
+        writer.open("big", "file:big.db?vfs=hiqlite")
+        writer.send(json.dumps({"on": "big", "sql": MANY_ROWS.format(count=6000, after=0), "parameters": []}))
+        wait_until(lambda: min(wal_sizes()) > 3 << 20, "frames on every node")
+        writer.process.send_signal(signal.SIGSTOP)
+        for server in cluster.servers:
+            assert '"values":[[0]]' in fresh_count(server, "big.db")
+            assert read_plain(server.file("big.db"), "SELECT count(*) FROM t") == ["0"]
+            ask(server, f"SELECT hql_lock('of node {server.node_id}')")
+        writer.kill()
+        wait_until(lambda: max(wal_sizes()) < 1 << 20, "the space of the frames to be free")
+        origin.execute(MANY_ROWS.format(count=700, after=0), db="big.db")
+        check(cluster, 700)
+    finally:
+        writer.kill()
+        cluster.kill()
+
+
+def fresh_read_waits_only_for_its_database(workspace):
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    leader, follower = cluster.leader(), cluster.followers()[0]
+    for database in ("stuck.db", "other.db"):
+        leader.execute("CREATE TABLE t(x)", db=database)
+        cluster.wait_equal(database)
+    follower.stop()
+    follower.start(HQL_FAULT="image.wal_write:eio")
+    cluster.wait_healthy()
+    leader.execute("INSERT INTO t VALUES (1)", db="stuck.db")
+    assert '"values":[[0]]' in fresh_count(follower, "other.db")
+    assert "HQL_TIMEOUT" in fresh_count(follower, "stuck.db", "2s")
+    cluster.kill()
+
+
+SCENES = scenes(served_while_frames_are_written, fresh_read_waits_only_for_its_database, slow=(ended_in_the_middle,), soak=(any_size,))
