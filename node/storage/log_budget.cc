@@ -15,6 +15,7 @@ using base::Index;
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20;
 constexpr std::uint64_t kPoints = 16;  // so exactly the log is cut to its budget
 constexpr std::uint64_t kPointsApartMax = kMiB;
+constexpr std::uint64_t kFloorStep = 128 * kMiB;
 
 // The rest of the volume is for the databases to grow, for their -wal files, for backups and for snapshots.
 constexpr std::uint64_t kVolumeShares = 3;
@@ -112,6 +113,13 @@ Index LogBudget::forgettable(Index last) const {
     found = index;
   }
   return found;
+}
+
+Index LogBudget::next_floor(Index now, Index wanted) const {
+  const auto first = std::find_if(lengths_.begin(), lengths_.end(), [now](const auto& at) { return at.first > now; });
+  for (auto point = first; point != lengths_.end() && point->first < wanted; ++point)
+    if (point->second - first->second >= kFloorStep) return point->first;
+  return wanted;
 }
 
 void LogBudget::forget(Index now, Index next) {

@@ -40,6 +40,8 @@ class LogBudget {
   [[nodiscard]] raft::SnapshotOffer snapshot_offer(const Catalogue& catalogue, std::uint64_t shared_bytes) const;
   // The last entry that the log may forget while keep() bytes are left; none after `last`. 0: nothing.
   [[nodiscard]] base::Index forgettable(base::Index last) const;
+  // How far the floor moves at once, from `now` towards `wanted`. Appends wait while its segments are removed.
+  [[nodiscard]] base::Index next_floor(base::Index now, base::Index wanted) const;
   // The log is about to forget everything up to `next`; so far it began after `now`. An event tells of each connected node, and of each database here
   // that has stopped, which could have gone on with what is forgotten.
   void forget(base::Index now, base::Index next);

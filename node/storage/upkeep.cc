@@ -309,7 +309,7 @@ void Upkeep::trim() {
   if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return;
   if (!has_recorded_ && !files_hold_catalogue()) return;
   trimming_ = true;
-  move_floor(floor, [this](const Status& moved) {
+  move_floor(budget_.next_floor(meta_.get().floor.at.index, floor), [this](const Status& moved) {
     trimming_ = false;
     if (!moved) site_.events.add("error", "compacting the log: " + base::to_string(moved.error()));
   });
