@@ -69,11 +69,12 @@ void Staging::give_up(base::DatabaseId db, const base::Error& why) {
   work.given_up = true;
   work.read.clear();
   const SharedImage image = databases_.applying().idle_image(db);
-  if (!image || open_chain(db, work) == nullptr) return;
-  image->unstage();
+  if (open_chain(db, work) == nullptr || site_.life.over()) return;
+  progress_(db, UINT32_MAX);
+  if (image) image->unstage();
   if (why.code == base::Code::kFull || why.code == base::Code::kIo)
     site_.events.add(
-        "disk", "a large transaction is written only at its commit, and fresh reads wait for that: " + why.message);
+        "database", "a large transaction is written only at its commit, and fresh reads wait for that: " + why.message);
 }
 
 void Staging::resume(base::DatabaseId db, base::Micros after) {

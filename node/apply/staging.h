@@ -15,7 +15,7 @@ namespace node {
 
 class Staging {
  public:
-  // This node works on the open chain of that database, and has staged so many of its parts.
+  // This node works on the open chain of that database, and has staged so many of its parts. UINT32_MAX: it has given up.
   using Progress = std::function<void(base::DatabaseId, std::uint32_t parts)>;
   Staging(Site& site, const Driver& driver, const Databases& databases, Progress progress)
       : site_(site), driver_(driver), databases_(databases), progress_(std::move(progress)) {}

@@ -37,7 +37,8 @@ void ChainPace::hold(base::DatabaseId db, base::Micros deadline, base::Task answ
 
 void ChainPace::report(base::DatabaseId db, std::uint32_t parts) {
   const Ledger::Chain& chain = *databases_.ledger().chain_of(db);
-  const base::LogId last = parts > 0 && parts <= chain.parts.size() ? chain.parts[parts - 1].id : base::LogId();
+  base::LogId last{chain.term, base::Index(parts == 0 ? 0 : UINT64_MAX)};
+  if (parts > 0 && parts <= chain.parts.size()) last = chain.parts[parts - 1].id;
   if (chain.origin.incarnation == site_.self.incarnation) return heard(site_.self.id, db, last.index);
   const base::Member origin = peers_.find(chain.origin.incarnation);
   if (peers_.level_of(origin) < Level::kStaging || !driver_.has_core()) return;

@@ -301,8 +301,9 @@ class Run {
       const NodeId leader = cluster_.leader();
       if (!leader) return false;
       const node::NodeStatus status = cluster_.node(leader)->status();
+      const base::Index committed = cluster_.node(leader)->raft_status().commit;  // also what its own disk lacks
       return std::all_of(status.members.begin(), status.members.end(), [&](const node::MemberStatus& member) {
-        return member.id == id || member.match >= status.commit_index;
+        return member.id == id || member.match >= committed;
       });
     };
     if (!cluster_.run_until(together, 120 * kSecond) && ok())

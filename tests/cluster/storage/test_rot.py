@@ -135,6 +135,7 @@ def scrub_goes_on_after_a_restart(workspace):
 
     server.execute("CREATE TABLE t AS SELECT zeroblob(5000000)")
     server.stop()
+    server.start().stop()  # this stop leaves no -wal
     with rotting(server.file()) as file:
         file.seek(2_500_000)
         file.write(b"rot")
