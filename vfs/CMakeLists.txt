@@ -12,6 +12,7 @@ hql_library(vfs
     large/checkpoint_steps.cc large/stage.cc
     lock/busy_wait.cc lock/connection_lock.cc old_library/access.cc
     mapped/empty_file.cc mapped/handle_files.cc mapped/mapped_open.cc mapped/mappings.cc mapped/path_record.cc mapped/pattern.cc mapped/placeholder.cc
+    mapped/record_lines.cc
     pipeline/group.cc pipeline/invariants.cc pipeline/pipeline.cc pipeline/pipeline_lock.cc pipeline/write_lock.cc
     process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc process/inherited_file.cc
     process/launcher_fence.cc process/moved_file.cc

@@ -52,10 +52,18 @@ void check_record(const std::string& text) {
   record.set_originals({{"app.db", path}}, true);
   record.add_path("app.db", path);
   const bool kept = record.has_path("app.db", path);
+  // An overwritten file is read again, and a line counts only when it is whole.
+  std::ofstream(folder + "/paths") << "path app.db /a";
+  const bool forgot = !record.has_path("app.db", path) && !record.has_path("app.db", "/a");
+  std::ofstream(folder + "/paths", std::ios::app) << "b\n";
+  record.add_new_path("new.db", path);
+  const bool went_on = record.has_path("app.db", "/ab") && record.has_path("new.db", path);
   ::unlink((folder + "/paths").c_str());
   ::unlink((folder + "/paths.mark").c_str());
   ::rmdir(folder.c_str());
   FUZZ_REQUIRE(kept);
+  FUZZ_REQUIRE(forgot);
+  FUZZ_REQUIRE(went_on);
   fuzz::accepted();
 }
 

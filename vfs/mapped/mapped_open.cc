@@ -1,4 +1,6 @@
 // What the open of a mapped path does with that path (vfs/mapped/mapped_file.h).
+#include <unistd.h>
+
 #include <filesystem>
 #include <memory>
 #include <string>
@@ -44,7 +46,12 @@ void mark_path(const Opening& opening, AtPath kind) {
   if (const auto other = opening.request.literal ? std::nullopt : record.other_path(opening.name, path))
     warn_of_path(path + " and " + *other + " are one database, " + opening.name +
                  "; hql_default_vfs(1, 'file:<path>?name=<database>') gives a path its own");
-  record.add_path(opening.name, path);
+  // In a read-only folder each open comes here, and would repeat its line.
+  const bool is_new = kind == AtPath::kReserved || found == AtPath::kReserved;
+  if (is_new && ::access(path.substr(0, path.rfind('/') + 1).c_str(), W_OK) == 0)
+    record.add_new_path(opening.name, path);
+  else
+    record.add_path(opening.name, path);
   if (const auto put = put_placeholder(path, kind, opening.name, data_dir); !put)
     warn_of_path(put.error().message + "; programs that look for this file will not find it");
 }

@@ -7,7 +7,6 @@
 
 #include <algorithm>
 #include <filesystem>
-#include <map>
 #include <system_error>
 
 #include "base/file_names.h"
@@ -15,11 +14,10 @@
 #include "base/text/percent.h"
 #include "vfs/mapped/original.h"
 #include "vfs/mapped/placeholder.h"
+#include "vfs/mapped/record_lines.h"
 
 namespace vfs {
 namespace {
-
-constexpr std::size_t kRecordBytesMax = std::size_t{64} << 20;
 
 // Changes with the content of a SQLite file.
 std::string stamp_of(const std::string& path) {
@@ -31,8 +29,12 @@ std::string stamp_of(const std::string& path) {
          std::to_string(file.st_mtim.tv_nsec) + "," + std::to_string(wal.st_size);
 }
 
-std::string original_line(const std::string& database, const std::string& path) {
-  return "original " + database + " " + base::encode_percent(path, "/");
+std::string path_line(const std::string& database, const std::string& path) {
+  return "path " + database + " " + base::encode_percent(path, "/") + "\n";
+}
+
+std::string original_line(const std::string& database, const std::string& path, const std::string& state) {
+  return "original " + database + " " + base::encode_percent(path, "/") + " " + state + "\n";
 }
 
 bool contains(const std::vector<std::string>& all, const std::string& wanted) {
@@ -65,16 +67,10 @@ void PathRecord::append(const std::string& line) const {
   ::close(fd);
 }
 
-std::vector<std::string> PathRecord::values(const std::string& start) const {
+std::vector<std::string> PathRecord::values(const std::string& kind, const std::string& database) const {
   std::vector<std::string> found;
-  const auto bytes = base::read_file(base::posix_env(), file(), kRecordBytesMax);
-  const std::string text = "\n" + std::string(bytes ? base::text_of(*bytes) : "");
-  const std::string wanted = "\n" + start + " ";
-  for (std::size_t at = text.find(wanted); at != std::string::npos; at = text.find(wanted, at)) {
-    at += wanted.size();
-    if (std::string value; base::decode_percent(text.substr(at, text.find('\n', at) - at), false, value))
-      found.push_back(std::move(value));
-  }
+  for (const std::string& rest : find_record_lines(file(), kind, database))
+    if (std::string value; base::decode_percent(rest, false, value)) found.push_back(std::move(value));
   return found;
 }
 
@@ -83,40 +79,55 @@ void PathRecord::add_import(const std::string& database, const std::string& path
 }
 
 bool PathRecord::may_be_imported(const std::string& database, const std::string& path) const {
-  return ::access(file().c_str(), F_OK) != 0 || contains(values("import " + database), stamp_of(path)) ||
-         contains(values("older"), database);
+  return ::access(file().c_str(), F_OK) != 0 || contains(values("import", database), stamp_of(path)) ||
+         !values("older", base::encode_percent(database)).empty();
 }
 
 void PathRecord::add_path(const std::string& database, const std::string& path) const {
-  if (!has_path(database, path)) append("path " + database + " " + base::encode_percent(path, "/") + "\n");
+  if (!has_path(database, path)) append(path_line(database, path));
+}
+
+void PathRecord::add_new_path(const std::string& database, const std::string& path) const {
+  if (const std::string line = path_line(database, path); !has_recent_record_line(file(), line)) append(line);
 }
 
 bool PathRecord::has_path(const std::string& database, const std::string& path) const {
-  return contains(values("path " + database), path);
+  return contains(values("path", database), path);
+}
+
+std::string PathRecord::present_state(bool is_marked) const {
+  return (is_marked ? "1," : "0,") + stamp_of(mark_file());
+}
+
+std::string PathRecord::recorded_state(const std::string& database, const std::string& path) const {
+  std::string state;
+  for (const std::string& value : values("original", database))
+    if (value.rfind(' ') == path.size() && value.starts_with(path)) state = value.substr(path.size() + 1);
+  return state;
 }
 
 void PathRecord::set_originals(const std::vector<Placeholder>& placeholders, bool are_marked) const {
   if (!is_original(mark_file())) return;
-  std::map<std::string, std::string> states;  // by "<database> <path>"; the last line counts
-  for (const std::string& line : values("original"))
-    states[line.substr(0, line.rfind(' '))] = line.substr(line.rfind(' ') + 1);
-  const std::string state = (are_marked ? "1," : "0,") + stamp_of(mark_file());
+  const std::string state = present_state(are_marked);
   std::string lines;
   for (const auto& [database, path] : placeholders)
-    if (states[std::string(database).append(" ").append(path)] != state)
-      lines.append(original_line(database, path)).append(" ").append(state).append("\n");
+    if (recorded_state(database, path) != state) lines += original_line(database, path, state);
   if (!lines.empty()) append(lines);
+}
+
+void PathRecord::set_new_original(const Placeholder& placeholder, bool is_marked) const {
+  if (is_original(mark_file())) append(original_line(placeholder.database, placeholder.path, present_state(is_marked)));
 }
 
 std::optional<bool> PathRecord::had_original(const std::string& database, const std::string& path) const {
   if (!is_original(mark_file())) return false;
-  const std::vector<std::string> lines = values(original_line(database, path));
-  if (lines.empty() || !lines.back().ends_with("," + stamp_of(mark_file()))) return std::nullopt;
-  return lines.back().starts_with('1');
+  const std::string state = recorded_state(database, path);
+  if (!state.ends_with("," + stamp_of(mark_file()))) return std::nullopt;
+  return state.starts_with('1');
 }
 
 std::optional<std::string> PathRecord::other_path(const std::string& database, const std::string& path) const {
-  for (const std::string& other : values("path " + database)) {
+  for (const std::string& other : values("path", database)) {
     const AtPath found = look_at(other);
     std::error_code missing;
     if ((found == AtPath::kPlaceholder || found == AtPath::kReserved) &&

@@ -23,6 +23,8 @@ class PathRecord {
 
   // `path` stands for the database.
   void add_path(const std::string& database, const std::string& path) const;
+  // The same for a new database. It does not read the whole record, so it may repeat a line.
+  void add_new_path(const std::string& database, const std::string& path) const;
   [[nodiscard]] bool has_path(const std::string& database, const std::string& path) const;
   // Another path that has stood for the database, and still has a placeholder.
   [[nodiscard]] std::optional<std::string> other_path(const std::string& database, const std::string& path) const;
@@ -31,8 +33,10 @@ class PathRecord {
     std::string database;
     std::string path;
   };
-  // `are_marked`: their copies can be told from them (original.h). Reads and writes the record once.
+  // `are_marked`: their copies can be told from them (original.h). Syncs the record once.
   void set_originals(const std::vector<Placeholder>& placeholders, bool are_marked) const;
+  // The same for a new database. It does not read the record.
+  void set_new_original(const Placeholder& placeholder, bool is_marked) const;
   // What was set last. Nothing: it was never set, or the data directory was copied or restored since.
   // False also where a copy of the data directory would not be noticed.
   [[nodiscard]] std::optional<bool> had_original(const std::string& database, const std::string& path) const;
@@ -42,8 +46,11 @@ class PathRecord {
   // Empty. A start writes it anew if it is a copy, so that it gets another stamp.
   [[nodiscard]] std::string mark_file() const { return file() + ".mark"; }
   void append(const std::string& line) const;
-  // What follows `start` in the lines that begin with it.
-  [[nodiscard]] std::vector<std::string> values(const std::string& start) const;
+  // What follows these two words in the lines that begin with them.
+  [[nodiscard]] std::vector<std::string> values(const std::string& kind, const std::string& database) const;
+  // The last word of an `original` line: of a new one, and of the last one for that path ("": there is none).
+  [[nodiscard]] std::string present_state(bool is_marked) const;
+  [[nodiscard]] std::string recorded_state(const std::string& database, const std::string& path) const;
 
   const std::string data_dir_;
 };

@@ -81,7 +81,11 @@ base::Status replace(const std::string& path, AtPath found, AtPath kind, const s
   const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
   base::Status put = rc == 0 ? base::ok() : cannot_put(path);
   ::unlink(spare.c_str());
-  if (put && kind == AtPath::kPlaceholder) PathRecord(data_dir).set_originals({{database, path}}, is_marked);
+  if (!put || kind != AtPath::kPlaceholder) return put;
+  if (found == AtPath::kReserved)
+    PathRecord(data_dir).set_new_original({database, path}, is_marked);
+  else
+    PathRecord(data_dir).set_originals({{database, path}}, is_marked);
   return put;
 }
 
