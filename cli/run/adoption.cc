@@ -32,11 +32,22 @@ namespace {
 using vfs::AtPath;
 
 // A counter has the id of the database into which a file of a pattern was imported last. It outlives that database.
-constexpr char kNoteImportSql[] =
-    "SELECT hql_counter_set('hiqlite-run/imported/' || name, id) FROM hql_databases WHERE name = ?1";
-constexpr char kWasDroppedSql[] =
-    "SELECT hql_counter_get('hiqlite-run/imported/' || ?1) NOT IN (SELECT 0 UNION SELECT id FROM hql_databases WHERE "
-    "name = ?1)";
+constexpr char kImportedCounter[] = "hiqlite-run/imported/";
+// A counter has the hash of the imported file. The id in its name tells the database from an earlier one of that name.
+constexpr char kHashCounter[] = "hiqlite-run/import/";
+
+// Empty: there is no such database.
+base::Result<std::string> id_of_database(const std::string& data_dir, const std::string& name) {
+  constexpr std::uint32_t kFindMs = 10'000;
+  return rpc::find_database(client::socket_asker(data_dir, kFindMs), name, vfs::Purpose::kImport, kFindMs)
+      .match<base::Result<std::string>>([](const vfs::Present& present) { return std::to_string(present.id.value); },
+                                        [] { return std::string(); }, [](const base::Error& why) { return why; });
+}
+
+base::Status set_counter(sqlite3* host, const std::string& name, const std::string& number) {
+  HQL_TRY(ask_sql(host, ("SELECT hql_counter_set(?1, " + number + ")").c_str(), name));
+  return {};
+}
 
 base::Status check_unused(const MappedPath& mapped) {
   const FileUsers users = users_of_file(mapped.path);
@@ -176,8 +187,10 @@ base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const Mapped
   if (!mapped.is_member || vfs::look_at(mapped.path) != AtPath::kOther ||
       vfs::PathRecord(data_dir).has_path(mapped.name, mapped.place()))
     return {};
-  HQL_ASSIGN(was_dropped, ask_sql(host, kWasDroppedSql, mapped.name));
-  if (was_dropped != "1") return {};
+  HQL_ASSIGN(imported, ask_sql(host, "SELECT ifnull(hql_counter_get(?1), 0)", kImportedCounter + mapped.name));
+  if (imported == "0") return {};
+  HQL_ASSIGN(id, id_of_database(data_dir, mapped.name));
+  if (id == imported) return {};
   return base::make_error(base::Code::kExists,
                           mapped.given + " is not imported: the database " + mapped.name +
                               " was imported on another machine, and then dropped. Delete the file, or move it away. "
@@ -191,10 +204,8 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
   HQL_TRY(check_unused(mapped));
   HQL_TRY(settle(mapped));
   HQL_ASSIGN(hash, hash_of(mapped.place()));
-  // The id tells it from an earlier database of this name.
-  const char* const key_sql = "SELECT (SELECT 'hiqlite-run/import/' || id FROM hql_databases WHERE name = ?1)";
-  HQL_ASSIGN(key, ask_sql(host, key_sql, mapped.name));
-  HQL_ASSIGN(known, key.empty() ? std::string() : ask_sql(host, "SELECT hql_counter_get(?1)", key));
+  HQL_ASSIGN(id, id_of_database(data_dir, mapped.name));
+  HQL_ASSIGN(known, id.empty() ? std::string() : ask_sql(host, "SELECT hql_counter_get(?1)", kHashCounter + id));
   if (known != hash) {
     HQL_TRY(run_import());
     HQL_TRY(check_unused(mapped));
@@ -204,10 +215,14 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
                                                      " was changed during its import; stop the program that "
                                                      "writes it, drop the database " +
                                                      mapped.name + ", and import it again");
-    HQL_ASSIGN(new_key, ask_sql(host, key_sql, mapped.name));
-    HQL_TRY(ask_sql(host, ("SELECT hql_counter_set(?1, " + hash + ")").c_str(), new_key));
+    HQL_ASSIGN(new_id, id_of_database(data_dir, mapped.name));
+    if (new_id.empty())
+      return base::make_error(base::Code::kDropped, "the database " + mapped.name + " was dropped during its import; " +
+                                                        mapped.given + " stays where it is");
+    id = new_id;
+    HQL_TRY(set_counter(host, kHashCounter + id, hash));
   }
-  if (mapped.is_member) HQL_TRY(ask_sql(host, kNoteImportSql, mapped.name));
+  if (mapped.is_member) HQL_TRY(set_counter(host, kImportedCounter + mapped.name, id));
   HQL_ASSIGN(aside, put_aside(mapped, data_dir));
   say(mapped.given + (known == hash ? " was imported before, so the database stays as it is" : " is now replicated") +
       "; the original is " + aside);

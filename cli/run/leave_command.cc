@@ -9,6 +9,7 @@
 #include "base/os/named_file.h"
 #include "cli/run/adoption.h"
 #include "cli/run/child.h"
+#include "cli/run/database_listing.h"
 #include "cli/run/mapped_path.h"
 #include "cli/transfer/session.h"
 #include "client/rpc/queries.h"

@@ -7,15 +7,12 @@
 #include <array>
 #include <filesystem>
 #include <fstream>
-#include <nlohmann/json.hpp>
 #include <system_error>
 
 #include "base/os/file_owner.h"
 #include "base/os/named_file.h"
 #include "base/text/json.h"
 #include "cli/run/child.h"
-#include "client/older_node.h"
-#include "client/rpc/queries.h"
 #include "pages/tx.h"
 #include "vfs/mapped/pattern.h"
 #include "vfs/mapped/placeholder.h"
@@ -24,8 +21,6 @@ namespace cli {
 namespace {
 
 namespace fs = std::filesystem;
-
-constexpr std::uint32_t kAnswerMs = 1000;
 
 base::Error wrong_value(const std::string& value, const std::string& why) {
   return base::make_error(base::Code::kArgument, "--db " + value + ": " + why);
@@ -57,14 +52,6 @@ base::Result<MappedPath> parse_pattern(const std::string& value, const std::stri
 MappedPath member_of(const MappedPath& mapped, const std::string& rest, const std::string& name) {
   const std::string folder = mapped.given.substr(0, mapped.given.size() - mapped.pattern.size());
   return {folder + rest, mapped.path + "/" + rest, name, true, {}, true};
-}
-
-std::vector<std::string> files_on_disk(const MappedPath& mapped) {
-  glob_t found{};
-  ::glob(mapped.shell_pattern().c_str(), GLOB_NOSORT, nullptr, &found);
-  std::vector<std::string> files(found.gl_pathv, found.gl_pathv + found.gl_pathc);
-  ::globfree(&found);
-  return files;
 }
 
 // A folder may also have the program's other files. The copy of a placeholder is one of those, and SQLite cannot open it.
@@ -162,8 +149,16 @@ base::Result<std::optional<MappedPath>> file_at(const std::vector<MappedPath>& p
   return std::optional<MappedPath>();
 }
 
+std::vector<std::string> files_on_disk(const MappedPath& mapped) {
+  glob_t found{};
+  ::glob(mapped.shell_pattern().c_str(), GLOB_NOSORT, nullptr, &found);
+  std::vector<std::string> files(found.gl_pathv, found.gl_pathv + found.gl_pathc);
+  ::globfree(&found);
+  return files;
+}
+
 base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& paths, const Names& existing,
-                                               const Names& known) {
+                                               const Names& known, const FindFiles& find) {
   std::vector<MappedPath> files;
   std::set<std::string> places;  // the first mapping of a place wins
   for (const MappedPath& mapped : paths) {
@@ -177,7 +172,7 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
     std::set<std::string> rests;
     for (const std::string& name : existing)
       if (const auto rest = pattern.path_of(name)) rests.insert(*rest);
-    for (const std::string& place : files_on_disk(mapped)) {
+    for (const std::string& place : find(mapped)) {
       const std::string rest = place.substr(folder.size() + 1);
       if (!pattern.matches(rest) || rests.count(rest) != 0 || places.count(place) != 0) continue;
       if (const auto name = pattern.database_of(rest);
@@ -220,30 +215,6 @@ base::Status check_links(const MappedPath& mapped, const std::string& data_dir) 
 
 bool maps(const MappedPath& mapped, const std::string& database) {
   return mapped.is_pattern() ? pattern_of(mapped).path_of(database).has_value() : mapped.name == database;
-}
-
-base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths,
-                                vfs::Purpose purpose) {
-  // One connection: a node that restarts between the calls may not have the whole list yet.
-  HQL_ASSIGN(line, client::SocketClient(data_dir).connect(0));
-  const rpc::AskNode ask = client::adapting(*line);
-  // The list of databases is complete only when absence can be known.
-  if (paths.back().is_pattern())
-    HQL_TRY(rpc::find_database(ask, paths.back().name + vfs::kPatternSeparator, purpose, kAnswerMs).exists());
-  HQL_TRY(ask({.op = rpc::Op::kBarrier, .timeout_ms = kAnswerMs}));
-  Names existing;
-  for (const MappedPath& mapped : paths) {
-    if (mapped.is_pattern()) continue;
-    HQL_ASSIGN(exists, rpc::find_database(ask, mapped.name, purpose, kAnswerMs).exists());
-    if (exists) existing.insert(mapped.name);
-  }
-  if (!paths.back().is_pattern()) return existing;
-  HQL_ASSIGN(rows, rpc::all_rows(ask, {rpc::Op::kDatabases}));
-  for (const auto& row : rows)
-    for (const MappedPath& mapped : paths)
-      if (const std::string name = row.value("name", ""); mapped.is_pattern() && maps(mapped, name))
-        existing.insert(name);
-  return existing;
 }
 
 std::string config_option(const Parsed& parsed) {

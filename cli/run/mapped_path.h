@@ -1,13 +1,13 @@
 // The values of --db for `hiqlite run` and `hiqlite leave`. Main thread, unless a function says otherwise.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
 #include <vector>
 
 #include "cli/command.h"
-#include "vfs/presence.h"
 
 namespace cli {
 
@@ -36,17 +36,17 @@ struct MappedPath {
 base::Result<std::vector<MappedPath>> mapped_paths(const Parsed& parsed);
 // The file of `paths` that is at `place`, which need not exist. kArgument: a pattern has it, but cannot name its database.
 base::Result<std::optional<MappedPath>> file_at(const std::vector<MappedPath>& paths, const std::string& place);
+// The places on disk that a pattern may have.
+std::vector<std::string> files_on_disk(const MappedPath& mapped);
+using FindFiles = std::function<std::vector<std::string>(const MappedPath&)>;
 // The single files, and the files of the patterns: those that have a database in `existing`, and the placeholders and SQLite files on disk.
 // A file is not opened if `known` has its database. Errors: those of file_at(); kRefused: a link leads out of a pattern.
 base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& paths, const Names& existing,
-                                               const Names& known = {});
+                                               const Names& known = {}, const FindFiles& find = files_on_disk);
 // kPermission: root would follow a link of the node's user to a folder that is not that user's.
 base::Status check_links(const MappedPath& mapped, const std::string& data_dir);
 // Whether that database is the one of the file, or one of the pattern. Any thread.
 bool maps(const MappedPath& mapped, const std::string& database);
-// Which databases of `paths` exist; the others are absent (R25). Any thread. An error: that is not known yet.
-base::Result<Names> existing_of(const std::string& data_dir, const std::vector<MappedPath>& paths,
-                                vfs::Purpose purpose = vfs::Purpose::kUse);
 // " -c FILE", or "": for commands in messages.
 std::string config_option(const Parsed& parsed);
 

@@ -32,6 +32,7 @@ class NodeFileUse {
       was_read_ = true;
     }
   }
+  [[nodiscard]] bool has_report() const { return was_read_ || was_removed_; }
   bool take_read() { return std::exchange(was_read_, false); }
   bool take_removal() { return std::exchange(was_removed_, false); }
 

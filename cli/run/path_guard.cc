@@ -2,11 +2,13 @@
 #include "cli/run/path_guard.h"
 
 #include <sys/inotify.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <array>
 #include <filesystem>
+#include <iterator>
 #include <system_error>
 #include <tuple>
 #include <utility>
@@ -26,7 +28,11 @@ using vfs::AtPath;
 // With IN_CLOSE the system does not merge two opens into one event.
 constexpr std::uint32_t kChanges = IN_MODIFY | IN_DELETE | IN_MOVE;
 constexpr std::uint32_t kEvents = IN_OPEN | IN_CLOSE | IN_ATTRIB | IN_CREATE | kChanges;
-constexpr int kReportsMax = 3;  // `tar` reads all files of a pattern
+constexpr int kReportsMax = 3;                  // `tar` reads all files of a pattern
+constexpr std::size_t kFilesInTurn = 16;        // of each update, for what causes no event
+constexpr std::size_t kFilesBetweenReads = 64;  // the events of new placeholders must not fill the system's queue
+constexpr base::Micros kSearchPauseForFile =
+    base::kMillisecond / 2;  // so searches take the same share of time at any number
 constexpr char kCheckAdvice[] = "`hiqlite run --check -- PROGRAM` says why, and what to do";
 
 // Root gives a new folder to the owner of its parent, so that a program with its own user can write there.
@@ -51,6 +57,70 @@ PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::s
       imports_(parsed.has("import")),
       events_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
 
+// --- which files are due --------------------------------------------------------------------------------------------------
+
+void PathGuard::make_all_due() {
+  for (const auto& [name, guarded] : guarded_) due_.insert(name);
+  search_at_ = 0;
+}
+
+void PathGuard::make_next_due() {
+  for (std::size_t left = std::min(kFilesInTurn, guarded_.size()); left > 0; --left) {
+    const auto next = guarded_.upper_bound(last_in_turn_);
+    last_in_turn_ = (next != guarded_.end() ? next : guarded_.begin())->first;
+    due_.insert(last_in_turn_);
+  }
+}
+
+void PathGuard::note_listing(const DatabaseListing& listing) {
+  if (listing.is_complete) {
+    std::set_symmetric_difference(existing_.begin(), existing_.end(), listing.names.begin(), listing.names.end(),
+                                  std::inserter(due_, due_.end()));
+    existing_ = listing.names;
+    return;
+  }
+  for (const MappedPath& mapped : paths_)
+    if (!mapped.is_pattern()) existing_.erase(mapped.name);
+  existing_.insert(listing.names.begin(), listing.names.end());
+  due_.insert(listing.names.begin(), listing.names.end());
+}
+
+// A deployment that switches a link or swaps folders moves all files, without an event for any of them.
+void PathGuard::note_pattern_folders() {
+  decltype(pattern_folders_) folders;
+  for (const MappedPath& mapped : paths_)
+    if (struct stat info{}; mapped.is_pattern() && ::stat(mapped.path.c_str(), &info) == 0)
+      folders.emplace_back(mapped.place(), info.st_ino);
+  if (std::exchange(pattern_folders_, folders) != folders) make_all_due();
+}
+
+// Returns the places that are new or due.
+std::vector<std::string> PathGuard::search_folders(const MappedPath& pattern, base::Micros now) {
+  std::vector<std::string> places = files_on_disk(pattern);
+  std::erase_if(places, [&](const std::string& place) {
+    Guarded* const guarded = guarded_at(place);
+    if (guarded != nullptr) guarded->searched_at = now;
+    return guarded != nullptr && !due_.contains(guarded->mapped.name);
+  });
+  return places;
+}
+
+std::vector<PathGuard::Guarded*> PathGuard::guarded_among(const Names& names) {
+  std::vector<Guarded*> found;
+  for (const std::string& name : names)
+    if (const auto each = guarded_.find(name); each != guarded_.end()) found.push_back(&each->second);
+  return found;
+}
+
+// A single file is always due. That of a pattern stays due while something about it is undecided or unreported.
+void PathGuard::finish_check(Guarded& guarded) {
+  watch_folder(guarded);
+  if (!guarded.mapped.is_member || guarded.is_adopting || guarded.was_changed || guarded.has_new_folder ||
+      guarded.dropped_at != 0 || guarded.exists != existing_.contains(guarded.mapped.name) ||
+      (may_be_template(guarded) && vfs::look_at(guarded.place) == AtPath::kOther))
+    due_.insert(guarded.mapped.name);
+}
+
 // --- which files are guarded ----------------------------------------------------------------------------------------------
 
 // A watch stays with its folder when a deployment renames another one to that path.
@@ -70,8 +140,10 @@ void PathGuard::watch_folder(Guarded& guarded) {
 
 // Adds the file to `marked` if it is new here and has its placeholder.
 base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& marked) {
-  Guarded& guarded = guarded_.try_emplace(mapped.name, Guarded{mapped}).first->second;
   const std::string place = mapped.place();
+  if (mapped.is_member && places_.contains(place)) return {};  // perhaps by an earlier pattern
+  Guarded& guarded = guarded_.try_emplace(mapped.name, Guarded{mapped}).first->second;
+  due_.insert(mapped.name);
   if (place == guarded.place) return {};
   const std::filesystem::path folder = std::filesystem::path(place).parent_path();
   std::error_code error;
@@ -84,7 +156,7 @@ base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& 
   watch_folder(guarded);
   if (guarded.watch < 0 && !std::exchange(lacks_watch_, true))
     say("cannot watch " + folder.string() + " (fs.inotify.max_user_instances, max_user_watches); " + mapped.given +
-        " is checked only twice a second, and a copy of its placeholder is not noticed");
+        " is checked at most twice a second, and a copy of its placeholder is not noticed");
   if (vfs::look_at(place) == AtPath::kPlaceholder) marked.push_back(&guarded);
   return {};
 }
@@ -98,30 +170,53 @@ base::Status PathGuard::follow_all(const std::vector<MappedPath>& files) {
   return {};
 }
 
-base::Status PathGuard::update(const Names& existing, base::Micros drop_grace) {
-  node_watch_ = ::inotify_add_watch(events_.get(), (data_dir_ + "/db").c_str(), NodeFileUse::kWatched | IN_MASK_ADD);
+base::Status PathGuard::follow_due() {
+  Names existing;
   Names known;
-  Names changed;
-  for (const auto& [name, guarded] : guarded_) {
-    known.insert(name);
-    if (guarded.was_changed) changed.insert(name);
+  for (const std::string& name : due_) {
+    if (existing_.contains(name)) existing.insert(name);
+    if (guarded_.contains(name)) known.insert(name);
   }
-  HQL_ASSIGN(files, files_of(paths_, existing, known));
+  const base::Micros now = base::now();
+  const bool searches = now >= search_at_;
+  const auto find = [&](const MappedPath& pattern) {
+    return searches ? search_folders(pattern, now) : std::vector<std::string>();
+  };
+  HQL_ASSIGN(files, files_of(paths_, existing, known, find));
   for (const MappedPath& mapped : paths_)
     if (mapped.is_pattern() && guarded_.empty()) HQL_TRY(make_folder(mapped.place()));
   HQL_TRY(follow_all(files));
-  for (auto& [name, guarded] : guarded_) {
-    // A change that is newer than `existing` waits for the next answer.
-    if (guarded.is_adopting || (guarded.was_changed && changed.count(name) == 0)) continue;
-    touched_.erase(name);
-    HQL_TRY(update_one(guarded, existing.count(name) != 0, drop_grace));
+  if (!searches) return {};
+  search_at_ = now + static_cast<base::Micros>(guarded_.size()) * kSearchPauseForFile;
+  for (const auto& [name, guarded] : guarded_)
+    if (guarded.searched_at != now || guarded.watch < 0 || has_lost_events_) due_.insert(name);
+  has_lost_events_ = false;
+  return {};
+}
+
+base::Status PathGuard::update(const DatabaseListing& listing, base::Micros drop_grace) {
+  node_watch_ = ::inotify_add_watch(events_.get(), (data_dir_ + "/db").c_str(), NodeFileUse::kWatched | IN_MASK_ADD);
+  note_listing(listing);
+  note_pattern_folders();
+  make_next_due();
+  Names changed;
+  for (const Guarded* const guarded : guarded_among(due_))
+    if (guarded->was_changed) changed.insert(guarded->mapped.name);
+  HQL_TRY(follow_due());
+  std::size_t count = 0;
+  for (Guarded* const guarded : guarded_among(std::exchange(due_, {}))) {
+    if (++count % kFilesBetweenReads == 0) read_events();
+    const std::string name = guarded->mapped.name;
+    // A change that is newer than the listing waits for the next one.
+    if (!guarded->is_adopting && (!guarded->was_changed || changed.contains(name))) {
+      touched_.erase(name);
+      HQL_TRY(update_one(*guarded, existing_.contains(name), drop_grace));
+    }
+    finish_check(*guarded);
+    const bool is_gone = guarded->mapped.is_member && !guarded->exists && !guarded->is_adopting &&
+                         !guarded->was_changed && vfs::look_at(guarded->place) == AtPath::kNothing;
+    if (is_gone && places_.erase(guarded->place) != 0) guarded_.erase(name);
   }
-  std::erase_if(guarded_, [this](const auto& each) {
-    const Guarded& guarded = each.second;
-    const bool is_gone = guarded.mapped.is_member && !guarded.exists && !guarded.is_adopting && !guarded.was_changed &&
-                         vfs::look_at(guarded.place) == AtPath::kNothing;
-    return is_gone && places_.erase(guarded.place) != 0;
-  });
   return {};
 }
 
@@ -171,7 +266,9 @@ base::Result<std::optional<MappedPath>> PathGuard::note_use(const std::string& p
 
 std::vector<MappedPath> PathGuard::take_templates(base::Micros until) {
   std::vector<MappedPath> templates;
-  for (auto& [name, guarded] : guarded_) {
+  if (!imports_) return templates;
+  for (Guarded* const each : guarded_among(due_)) {
+    Guarded& guarded = *each;
     if (!may_be_template(guarded) || guarded.written_at > until || vfs::look_at(guarded.place) != AtPath::kOther)
       continue;
     guarded.is_adopting = true;
@@ -184,6 +281,7 @@ void PathGuard::end_adoption(const MappedPath& mapped) {
   read_events();
   Guarded& guarded = guarded_.at(mapped.name);
   guarded.is_adopting = false;
+  due_.insert(mapped.name);
   guarded.has_placeholder = vfs::look_at(guarded.place) == AtPath::kPlaceholder;
 }
 
@@ -207,6 +305,7 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
   if ((event.mask & (kChanges | IN_CREATE | IN_CLOSE_WRITE)) != 0) {
     guarded->written_at = base::now();
     touched_.insert(guarded->mapped.name);
+    due_.insert(guarded->mapped.name);
   }
   if (place != guarded->place) {
     guarded->had_journal = guarded->had_journal || (event.mask & IN_CREATE) != 0;
@@ -228,14 +327,17 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
     guarded->reads = std::max(0, guarded->reads - 1);  // `touch`, or an overwrite
   } else if ((event.mask & IN_OPEN) != 0 && guarded->has_placeholder && guarded->reads++ == 0) {
     guarded->read_at = base::now();
+    unreported_.insert(guarded->mapped.name);
   }
 }
 
 void PathGuard::note_node_event(const inotify_event& event) {
   const std::string_view file = event.name;
   const std::string name(base::without_suffix(file, {".sums", "-shm"}));
-  if (const auto found = guarded_.find(name); found != guarded_.end())
-    found->second.node_file.note(event.mask, file.substr(name.size()));
+  const auto found = guarded_.find(name);
+  if (found == guarded_.end()) return;
+  found->second.node_file.note(event.mask, file.substr(name.size()));
+  if (found->second.node_file.has_report()) unreported_.insert(name);
 }
 
 bool PathGuard::read_events() {
@@ -245,6 +347,7 @@ bool PathGuard::read_events() {
   for (int reads = 0; reads < kReadsMax && (size = ::read(events_.get(), buffer.data(), buffer.size())) > 0; ++reads)
     for (ssize_t at = 0; at < size;) {
       const auto& event = *reinterpret_cast<const inotify_event*>(&buffer[static_cast<std::size_t>(at)]);
+      if ((event.mask & IN_Q_OVERFLOW) != 0) has_lost_events_ = true;
       if (event.len > 0 && event.wd == node_watch_) note_node_event(event);
       if (event.len > 0 && folders_.contains(event.wd)) note_event(event, folders_[event.wd] + "/" + event.name);
       at += static_cast<ssize_t>(sizeof event + event.len);
@@ -302,7 +405,11 @@ base::Status PathGuard::check_one(const Guarded& guarded) {
 
 base::Status PathGuard::check() {
   touched_.clear();
-  for (auto& [name, guarded] : guarded_) HQL_TRY(check_one(guarded));
+  make_next_due();
+  for (Guarded* const guarded : guarded_among(std::exchange(due_, {}))) {
+    HQL_TRY(check_one(*guarded));
+    finish_check(*guarded);
+  }
   return {};
 }
 
@@ -325,7 +432,9 @@ void PathGuard::note_copy(const std::string& place) {
 
 void PathGuard::report_replacements() {
   int count = 0;
-  for (auto& [name, guarded] : guarded_) {
+  for (Guarded* const each : guarded_among(due_)) {
+    Guarded& guarded = *each;
+    const std::string& name = guarded.mapped.name;
     watch_folder(guarded);
     if (guarded.is_open || (!guarded.was_changed && !guarded.has_new_folder)) continue;
     const AtPath found = vfs::look_at(guarded.place);
@@ -344,7 +453,9 @@ void PathGuard::report_replacements() {
 void PathGuard::report_node_files(base::Micros pause) {
   if (node_reported_at_ != 0 && base::now() < node_reported_at_ + pause) return;
   int count = 0;
-  for (auto& [name, guarded] : guarded_) {
+  for (Guarded* const each : guarded_among(unreported_)) {
+    Guarded& guarded = *each;
+    const std::string& name = guarded.mapped.name;
     if (guarded.node_file.take_removal() && ++count <= kReportsMax)
       say(data_dir_ + "/db/" + name +
           ", the node's own file, was deleted or replaced. The node restores it with all its data. To delete that on "
@@ -363,10 +474,13 @@ void PathGuard::report_reads(base::Micros until, base::Micros pause) {
   report_node_files(pause);
   if (reported_at_ != 0 && base::now() < reported_at_ + pause) return;
   int count = 0;
-  for (auto& [name, guarded] : guarded_)
+  for (Guarded* const each : guarded_among(std::exchange(unreported_, {}))) {
+    Guarded& guarded = *each;
     if (guarded.read_at <= until && std::exchange(guarded.reads, 0) > 0 && ++count <= kReportsMax)
       say(guarded.mapped.given + " was read as a plain file, but it is only a placeholder. " + backup_advice(guarded) +
           ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice);
+    if (guarded.reads > 0 || guarded.node_file.has_report()) unreported_.insert(guarded.mapped.name);
+  }
   if (count > 0) reported_at_ = base::now();
   if (count > kReportsMax) say(std::to_string(count - kReportsMax) + " more placeholders were read as plain files");
 }

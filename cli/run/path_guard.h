@@ -1,5 +1,6 @@
 // PathGuard: keeps a placeholder at each mapped path while its database exists, and notices with inotify what goes round the extension.
 // inotify names no process, and reports after the fact. So only a sure loss is an error, and a suspicion is a warning.
+// An update looks only at the files that are due: those with an event, those whose database is new or gone, and a few others in turn.
 // Main thread; no method waits for the node.
 #pragma once
 
@@ -11,6 +12,7 @@
 
 #include "base/ids.h"
 #include "base/result.h"
+#include "cli/run/database_listing.h"
 #include "cli/run/descriptor.h"
 #include "cli/run/mapped_path.h"
 #include "cli/run/node_file_use.h"
@@ -22,9 +24,11 @@ class PathGuard {
   PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir);
 
   [[nodiscard]] int fd() const { return events_.get(); }  // readable: call read_events()
-  // `existing`: the databases that the node has. Follows switched links, and finds the new files of patterns.
+  // `listing`: complete, or since the last one. Follows switched links, and finds the new files of patterns.
   // The placeholder of a dropped database stays for `drop_grace`. Errors: those of check() and files_of(); kIo, kPermission.
-  base::Status update(const Names& existing, base::Micros drop_grace);
+  base::Status update(const DatabaseListing& listing, base::Micros drop_grace);
+  // The next update() looks at every file, and searches the folders.
+  void make_all_due();
   // True: something is wrong, unless a database was dropped. So call update(), or check() if the node does not answer.
   bool read_events();
   // kRefused: a plain file has appeared, or a placeholder was deleted, emptied or replaced by that of another database.
@@ -59,6 +63,7 @@ class PathGuard {
     bool had_journal = false;       // SQLite has created a -journal or -wal beside it
     bool was_used = false;          // by a SQLite of the program
     bool is_adopting = false;
+    base::Micros searched_at = 0;  // the last search of the folders that has found it
     base::Micros written_at = 0;
     base::Micros dropped_at = 0;  // the first update() without the database
     int reads = 0;                // without a vfs::excuse_read()
@@ -67,6 +72,12 @@ class PathGuard {
     int watch = -1;
     NodeFileUse node_file = {};
   };
+  void note_listing(const DatabaseListing& listing);
+  void note_pattern_folders();
+  void make_next_due();
+  std::vector<std::string> search_folders(const MappedPath& pattern, base::Micros now);
+  base::Status follow_due();
+  void finish_check(Guarded& guarded);
   void watch_folder(Guarded& guarded);
   base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
   base::Status follow_all(const std::vector<MappedPath>& files);
@@ -74,6 +85,7 @@ class PathGuard {
   [[nodiscard]] bool may_be_template(const Guarded& guarded) const;
   [[nodiscard]] base::Status judge(const Guarded& guarded) const;
   base::Status check_one(const Guarded& guarded);
+  std::vector<Guarded*> guarded_among(const Names& names);
   Guarded* guarded_at(const std::string& place);
   void note_event(const inotify_event& event, const std::string& place);
   void note_node_event(const inotify_event& event);
@@ -87,14 +99,21 @@ class PathGuard {
   const std::string options_;
   const bool imports_;
   const Descriptor events_;
-  std::map<std::string, Guarded> guarded_;            // by database
-  std::map<std::string, std::string> places_;         // the database of each place
-  std::map<int, std::string> folders_;                // by watch
-  Names touched_;                                     // by events since the last check
-  std::map<std::uint32_t, std::string> own_renames_;  // the name of the spare file, by cookie
-  int node_watch_ = -1;                               // of the folder with the node's databases
+  std::map<std::string, Guarded> guarded_;     // by database
+  std::map<std::string, std::string> places_;  // the database of each place
+  std::map<int, std::string> folders_;         // by watch
+  Names existing_;                             // as of the last listing
+  Names due_;                                  // for the next update()
+  Names unreported_;                           // with reads, or with a use of the node's file
+  std::string last_in_turn_;                   // of make_next_due()
+  base::Micros search_at_ = 0;
+  std::vector<std::pair<std::string, std::uint64_t>> pattern_folders_;  // place and inode
+  Names touched_;                                                       // by events since the last check
+  std::map<std::uint32_t, std::string> own_renames_;                    // the name of the spare file, by cookie
+  int node_watch_ = -1;                                                 // of the folder with the node's databases
   base::Micros node_reported_at_ = 0;
   bool lacks_watch_ = false;
+  bool has_lost_events_ = false;  // since the last search
   std::set<std::string> copies_;  // the paths for take_empty_backup()
   base::Micros reported_at_ = 0;  // the last reads
 };

@@ -10,6 +10,7 @@
 #include "base/text/json.h"
 #include "cache/command.h"
 #include "cli/run/child.h"
+#include "cli/run/database_listing.h"
 #include "client/client.h"
 #include "client/rpc/queries.h"
 #include "node/apply/pending_counters.h"

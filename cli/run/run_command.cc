@@ -14,6 +14,7 @@
 #include "cli/host.h"
 #include "cli/run/adoption.h"
 #include "cli/run/check.h"
+#include "cli/run/database_listing.h"
 #include "cli/run/pending_imports.h"
 #include "cli/run/preloading.h"
 #include "cli/run/program_file.h"

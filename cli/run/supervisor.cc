@@ -20,7 +20,7 @@ namespace {
 constexpr base::Micros kTick = 100 * base::kMillisecond;
 constexpr base::Micros kQuickTick = 5 * base::kMillisecond;  // while the program waits for its start
 constexpr base::Micros kAskEvery = 500 * base::kMillisecond;
-constexpr base::Micros kPauseForFile = 2 * base::kMillisecond;  // so that the checks of thousands of files cost little
+constexpr base::Micros kPauseForFile = base::kMillisecond / 4;  // after a complete listing, which each drop causes
 // A program that has dropped a database may delete the file next, and must find it. The launcher's turn comes with the next answer.
 constexpr base::Micros kDropGrace = kAskEvery;
 constexpr base::Micros kSayAfter = 2 * base::kSecond;
@@ -42,8 +42,14 @@ Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const 
 
 bool Supervisor::program_runs() const { return !running_.empty() && running_.front()->pid != 0; }
 
-base::Status Supervisor::update_guard(const Names& existing) {
-  return guard_.update(existing, program_runs() ? kDropGrace : 0);
+void Supervisor::update_guard(const base::Result<DatabaseListing>& listing) {
+  if (!listing) return check(guard_.check());
+  if (!listing->names.empty()) empty_node_ = {};
+  check(guard_.update(*listing, program_runs() ? kDropGrace : 0));
+  cursor_ = listing->cursor;
+  answer_ = nullptr;  // it is older
+  const auto count = static_cast<base::Micros>(listing->is_complete ? listing->names.size() : 0);
+  ask_at_ = base::now() + std::max(count * kPauseForFile, kAskEvery);
 }
 
 void Supervisor::fail(const base::Error& error) {
@@ -59,9 +65,9 @@ void Supervisor::check(const base::Status& status) {
   if (!status && !ending_) fail(status.error());
 }
 
-std::shared_ptr<Supervisor::Answer> Supervisor::ask_node(const Question& question) {
+std::shared_ptr<Supervisor::Answer> Supervisor::ask_node() {
   auto answer = std::make_shared<Answer>();
-  asker_->post([this, answer, question] { answer->set(question ? question() : existing_of(data_dir_, paths_)); });
+  asker_->post([this, answer, since = cursor_] { answer->set(list_databases(data_dir_, paths_, since)); });
   return answer;
 }
 
@@ -108,19 +114,14 @@ void Supervisor::check_same_node() {
 
 void Supervisor::turn_guard() {
   check_same_node();
-  if (guard_.read_events()) {
-    const auto existing = existing_of(data_dir_, paths_);
-    existing ? guard_paths(*existing) : check(guard_.check());
-  }
+  if (guard_.read_events()) update_guard(list_databases(data_dir_, paths_, cursor_));
   if (answer_ == nullptr && base::now() >= ask_at_) answer_ = ask_node();
-  const auto existing = answer_ != nullptr ? answer_->poll() : std::nullopt;
-  if (!existing || ending_) return;
-  const auto count = static_cast<base::Micros>(*existing ? (*existing)->size() : 0);
-  if (count > 0) empty_node_ = {};
-  check(*existing ? update_guard(**existing) : guard_.check());
-  guard_.report_reads(base::now() - kSayAfter, kSayEvery);
+  const auto listing = answer_ != nullptr ? answer_->poll() : std::nullopt;
+  if (!listing || ending_) return;
   answer_ = nullptr;
-  ask_at_ = base::now() + std::clamp(count * kPauseForFile, kAskEvery, 10 * kAskEvery);
+  ask_at_ = base::now() + kAskEvery;
+  update_guard(*listing);
+  guard_.report_reads(base::now() - kSayAfter, kSayEvery);
 }
 
 void Supervisor::turn(base::Micros patience, int notes_fd) {
@@ -136,7 +137,8 @@ std::optional<Names> Supervisor::await_quorum(const Question& question) {
   base::Micros said_at = base::now();
   std::string said;
   for (turn(0); !ending_; turn(said.empty() ? kQuickTick : kTick)) {
-    const std::shared_ptr<Answer> answer = ask_node(question);
+    const auto answer = std::make_shared<base::Future<base::Result<Names>>>();  // shared with the thread
+    asker_->post([this, answer, question] { answer->set(question ? question() : existing_of(data_dir_, paths_)); });
     auto existing = answer->poll_until(base::now() + kTick);
     for (; !existing && !ending_; existing = answer->poll_until(base::now() + kTick)) turn(0);
     if (ending_) break;
@@ -157,10 +159,9 @@ std::optional<Names> Supervisor::await_quorum(const Question& question) {
 void Supervisor::guard_paths(const Names& existing) {
   if (!guards_ && existing.empty())
     if (const auto identity = read_identity(base::posix_env(), data_dir_ + "/id")) empty_node_ = identity->incarnation;
-  check(update_guard(existing));
+  guard_.make_all_due();
+  update_guard(DatabaseListing{existing});
   guards_ = true;
-  answer_ = nullptr;  // it is older
-  ask_at_ = base::now() + kAskEvery;
 }
 
 void Supervisor::await_lock(const ClusterLock& lock, const std::string& waiting) {

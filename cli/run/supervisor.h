@@ -53,17 +53,17 @@ class Supervisor {
   [[nodiscard]] std::string notes_address() const { return notes_.address(); }
 
  private:
-  using Answer = base::Future<base::Result<Names>>;
+  using Answer = base::Future<base::Result<DatabaseListing>>;
   struct Child {
     pid_t pid = 0;                     // 0: it has ended
     std::optional<Watchdog> watchdog;  // then `pid` is that of the watchdog
     std::optional<Ending> ending;
   };
 
-  std::shared_ptr<Answer> ask_node(const Question& question = {});
+  std::shared_ptr<Answer> ask_node();
   void turn(base::Micros patience, int notes_fd = -1);
   [[nodiscard]] bool program_runs() const;
-  base::Status update_guard(const Names& existing);
+  void update_guard(const base::Result<DatabaseListing>& listing);
   void turn_guard();
   void check_same_node();
   void take_signals();
@@ -87,6 +87,7 @@ class Supervisor {
   std::unique_ptr<base::ThreadLane> asker_;
   std::shared_ptr<Answer> answer_;  // shared with the thread; to the question that the guard waits for
   base::Micros ask_at_ = 0;
+  ListingCursor cursor_;         // of the last listing that the guard has got
   std::vector<Child*> running_;  // the program, and behind it the import of its template
   std::optional<Ending> ending_;
   int stop_signal_ = 0;
