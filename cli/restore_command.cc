@@ -81,7 +81,7 @@ Result<backup::Restored> restore_into(const std::string& folder, backup::Catalog
 Status explain(backup::Catalog& catalog, const std::string& folder, const backup::RestoreWish& wish) {
   HQL_ASSIGN(inventory, catalog.list());
   HQL_ASSIGN(plan, backup::plan_restore(catalog, inventory, wish));
-  const backup::Manifest& manifest = plan.backup.manifest;
+  const backup::Manifest& manifest = *plan.backup.manifest;
   const auto& rows = manifest.catalogue.rows;
   // Only the log can tell whether the database was created after the backup.
   if (std::none_of(rows.begin(), rows.end(), [&](const auto& row) { return row.name == wish.database; }))

@@ -25,10 +25,22 @@ class Answer {
   }
   // kStopped: `stopping` became true. kTimeout: a minute has passed.
   base::Result<T> wait(const std::atomic<bool>& stopping) {
-    auto answer = future_->wait(base::now() + 60 * base::kSecond, base::now, [&] { return stopping.load(); });
+    return wait_while(stopping, [] { return false; });
+  }
+
+  // For work that grows with the size of a database. After one `period` the wait goes on while the node `works`, for 60 periods at most.
+  base::Result<T> wait_while(const std::atomic<bool>& stopping, const std::function<bool()>& works,
+                             base::Micros period = 60 * base::kSecond) {
+    constexpr int kPeriodsMax = 60;
+    const base::Micros began = base::now();
+    const auto gives_up = [&] { return stopping || (base::now() >= began + period && !works()); };
+    auto answer = future_->poll();
+    while (!answer && base::now() < began + kPeriodsMax * period && !gives_up())
+      answer = future_->poll_until(base::now() + base::kWaitSlice);
     if (answer) return std::move(*answer);
-    return stopping ? interrupted_by_stop()
-                    : base::make_error(base::Code::kTimeout, "the node gave no answer for a minute");
+    if (stopping) return interrupted_by_stop();
+    return base::make_error(base::Code::kTimeout, "the node gave no answer for " +
+                                                      std::to_string((base::now() - began) / base::kSecond) + " s");
   }
 
  private:

@@ -12,8 +12,13 @@ using base::Result;
 
 namespace {
 
-constexpr std::size_t kEntriesBytes = std::size_t{4} << 20;
 constexpr base::Micros kCatchUpMax = 10 * base::kSecond;
+
+// A record waits for the end of a large commit, and a view for its checkpoint.
+bool is_working(node::Node& node) {
+  const std::string state = node.status().state;
+  return state == "healthy" || state == "catching_up" || state == "degraded";
+}
 
 }  // namespace
 
@@ -47,18 +52,18 @@ Result<node::BackupRecord> Source::begin() {
   begun_ = true;
   Answer<node::BackupRecord> answer;
   node_.begin_backup(answer.slot());
-  return answer.wait(stopping_);
+  return answer.wait_while(stopping_, [this] { return is_working(node_); });
 }
 
 Result<std::shared_ptr<pages::PageView>> Source::view(base::DatabaseId db) {
   Answer<std::shared_ptr<pages::PageView>> answer;
   node_.view_database(db, answer.slot());
-  return answer.wait(stopping_);
+  return answer.wait_while(stopping_, [this] { return is_working(node_); });
 }
 
-Result<std::vector<base::Entry>> Source::entries(base::Index first) {
+Result<std::vector<base::Entry>> Source::entries(base::Index first, std::size_t bytes_max) {
   Answer<std::vector<base::Entry>> answer;
-  node_.read_committed(first, kEntriesBytes, answer.slot());
+  node_.read_committed(first, bytes_max, answer.slot());
   return answer.wait(stopping_);
 }
 

@@ -27,7 +27,7 @@ class Source {
     if (std::exchange(begun_, false)) node_.end_backup();
   }
   base::Result<std::shared_ptr<pages::PageView>> view(base::DatabaseId db);
-  base::Result<std::vector<base::Entry>> entries(base::Index first);
+  base::Result<std::vector<base::Entry>> entries(base::Index first, std::size_t bytes_max = std::size_t{4} << 20);
   // The id of the node's cluster. Right after a start the status does not have it yet, so this waits, up to a second. 0: there is none.
   [[nodiscard]] std::uint64_t cluster() const;
   // Wall clock time minus time of the log (R17), now.

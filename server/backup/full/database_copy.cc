@@ -1,6 +1,7 @@
 // See database_copy.h.
 #include "server/backup/full/database_copy.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/os/posix_env.h"
@@ -17,7 +18,7 @@ using base::Status;
 // A view of a database keeps its -wal from beginning anew, so a large one is copied from several, each for so long.
 constexpr Micros kViewMax = base::kSecond;
 constexpr std::size_t kRunSize = std::size_t{256} << 10;  // bytes of consecutive pages in one write
-constexpr int kRoundsMax = 20;                            // then a view is kept until all is copied
+constexpr int kRoundsMax = 20;                            // that come no nearer to the end; then a view is kept
 constexpr int kBusyMax = 50;  // how often a view that writers leave no moment for is asked for
 
 Result<std::shared_ptr<pages::PageView>> view_of(Source& source, base::DatabaseId db) {
@@ -64,13 +65,17 @@ Result<bool> copy_pages(Source& source, const CopyOrder& order, pages::PageView&
 Result<std::optional<DatabaseCopy>> copy_database(Source& source, const CopyOrder& order) {
   base::Env& env = base::posix_env();
   HQL_ASSIGN(file, PageFile::create(env, order.path, order.page_size));
-  for (int round = 1;; ++round) {
+  std::int64_t fewest_left = INT64_MAX;  // pages behind the end of the copy
+  for (int round = 1;;) {
     const auto view = view_of(source, order.id);
     if (!view && (view.error().code == Code::kNotFound || view.error().code == Code::kDropped))
       return std::optional<DatabaseCopy>();
     if (!view) return view.error();
     HQL_ASSIGN(complete,
                copy_pages(source, order, **view, *file, round < kRoundsMax ? env.now() + kViewMax : INT64_MAX));
+    const std::int64_t left = std::int64_t{(*view)->sums().page_count()} - file->sums().page_count();
+    if (left >= fewest_left) ++round;
+    fewest_left = std::min(fewest_left, left);
     if (!complete) continue;
     HQL_TRY(file->resize((*view)->sums().page_count()));
     return std::optional(DatabaseCopy{std::move(file), (*view)->at()});

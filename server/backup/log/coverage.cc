@@ -17,13 +17,13 @@ base::Result<Survey> survey_of(Catalog& catalog, const Inventory& inventory, std
     survey.defect = each.defect;
     if (!each.restores_with(catalog.keys())) {
       if (each.defect.empty())
-        survey.defect = "backup " + each.manifest.id + " in " + catalog.store().name() + " needs the key \"" +
-                        each.manifest.key + "\", which is not in enc_keys";
+        survey.defect = "backup " + each.manifest->id + " in " + catalog.store().name() + " needs the key \"" +
+                        each.manifest->key + "\", which is not in enc_keys";
       continue;
     }
     survey.newest_taken = std::max(survey.newest_taken, each.taken);
     survey.newest_index = each.index();
-    newest_id = std::max(newest_id, each.manifest.id);
+    newest_id = std::max(newest_id, each.manifest->id);
   }
   if (!inventory.unreadable.empty() && inventory.unreadable.back().id > newest_id)
     survey.defect = inventory.unreadable.back().why;

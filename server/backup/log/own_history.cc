@@ -33,7 +33,7 @@ Status check_own_history(Source& source, Catalog& catalog, const History& histor
     HQL_TRY(check_entry(source, catalog.store(), {end.term, piece.last}, end.time - end.clock));
   }
   if (history.backups.empty()) return {};
-  const node::Catalogue& newest = history.backups.back().manifest.catalogue;
+  const node::Catalogue& newest = history.backups.back().manifest->catalogue;
   return check_entry(source, catalog.store(), newest.at, newest.time);
 }
 

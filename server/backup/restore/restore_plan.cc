@@ -19,7 +19,7 @@ using base::Status;
 
 bool is_before(const StoredBackup& backup, const Moment& moment) {
   if (moment.index) return backup.index() <= *moment.index;
-  return !moment.time || backup.manifest.made <= *moment.time;
+  return !moment.time || backup.manifest->made <= *moment.time;
 }
 
 std::string text_of(const Moment& moment) {
@@ -76,13 +76,13 @@ class Planner {
 
  private:
   [[nodiscard]] bool is_complete(const StoredBackup& backup) const {
-    const std::vector<std::string> keys = keys_needed(backup.manifest, wish_);
-    return std::all_of(keys.begin(), keys.end(), [&](const std::string& key) { return backup.sizes.count(key) != 0; });
+    const std::vector<std::string> keys = keys_needed(*backup.manifest, wish_);
+    return std::all_of(keys.begin(), keys.end(), [&](const std::string& key) { return backup.find(key) != nullptr; });
   }
 
   // A cluster that ended before its first full backup has left only a log.
   void note_lost_successors(RestorePlan& plan) {
-    const std::uint64_t chosen = plan.backup.manifest.cluster;
+    const std::uint64_t chosen = plan.backup.manifest->cluster;
     if (wish_.cluster != 0 || wish_.own == chosen || wish_.moment.time || wish_.moment.index) return;
     for (const auto& [cluster, history] : inventory_.clusters) {
       if (!history.backups.empty() || history.log.empty()) continue;
@@ -96,7 +96,7 @@ class Planner {
 
   // An id tells when the backup was taken, and its index.
   [[nodiscard]] bool may_be_wanted(const Unreadable& unreadable, const RestorePlan& plan) const {
-    if (unreadable.id < plan.backup.manifest.id || wish_.moment.index) return false;
+    if (unreadable.id < plan.backup.manifest->id || wish_.moment.index) return false;
     if (!plan.log.empty() && wish_.moment.time && wish_.moment.time < time_of_id(unreadable.id)) return false;
     return plan.log.empty() ||
            plan.last().value < std::strtoull(unreadable.id.substr(unreadable.id.rfind('-') + 1).c_str(), nullptr, 10);
@@ -105,14 +105,14 @@ class Planner {
   static base::Error later_one_is_damaged(const std::string& why, const StoredBackup& best) {
     return base::advised_error(
         Code::kCorrupt, why,
-        "that backup may be the one you want; to restore the one before it: --id " + best.manifest.id);
+        "that backup may be the one you want; to restore the one before it: --id " + best.manifest->id);
   }
 
   [[nodiscard]] base::Error no_backup(const History& history) const {
     if (!history.backups.empty())
       return base::make_error(Code::kNotFound, place_ + " has no backup before " + text_of(wish_.moment) +
                                                    "; the oldest is of " +
-                                                   base::time_text(rounded_up(history.backups.front().manifest.made)));
+                                                   base::time_text(rounded_up(history.backups.front().manifest->made)));
     if (!inventory_.unreadable.empty())
       return base::make_error(Code::kCorrupt, inventory_.unreadable.back().why +
                                                   "; there is no other backup; try another place with --from");
@@ -164,10 +164,10 @@ class Planner {
   // Without a gap nothing was written after the end of the plan.
   Status refuse_gap(const History& history, const RestorePlan& plan) {
     const Moment& moment = wish_.moment;
-    if (plan.last() >= moment.index.value_or(last_known(history, plan.backup.manifest.cluster))) return {};
+    if (plan.last() >= moment.index.value_or(last_known(history, plan.backup.manifest->cluster))) return {};
     Span span{plan.backup.index(), plan.last(), 0, 0, {}};
     for (const StoredBackup& each : history.backups)
-      if (each.index() <= plan.last()) span.last_made = std::max(span.last_made, each.manifest.made);
+      if (each.index() <= plan.last()) span.last_made = std::max(span.last_made, each.manifest->made);
     if (!plan.log.empty()) span.last_piece = plan.log.back();
     const auto range = catalog_.range_of(span);
     if (moment.time && range && *moment.time <= range->to_time) return {};
@@ -188,7 +188,7 @@ class Planner {
     const auto next = std::find_if(history.backups.begin(), history.backups.end(),
                                    [&](const StoredBackup& each) { return each.index() > last && is_complete(each); });
     if (next != history.backups.end())
-      text += "; the next moment that restores is " + base::time_text(rounded_up(next->manifest.made));
+      text += "; the next moment that restores is " + base::time_text(rounded_up(next->manifest->made));
     if (!catalog_.store().is_server()) text += "; if each node has a folder of its own, look in that of the leader";
     return base::make_error(Code::kNotFound, text);
   }
@@ -203,9 +203,9 @@ class Planner {
 // A database that had failed its check restores with the right digest, and with its damage.
 void note_markers(const Inventory& inventory, const RestoreWish& wish, RestorePlan& plan) {
   std::set<std::string> markers;
-  for (const Object& object : inventory.backup_objects)
+  for (const Object& object : *inventory.backup_objects)
     if (object.key.ends_with(kDamagedMark)) markers.insert(object.key);
-  const Manifest& manifest = plan.backup.manifest;
+  const Manifest& manifest = *plan.backup.manifest;
   for (const node::CatalogueRow& row : manifest.catalogue.rows)
     if ((wish.database.empty() || wish.database == row.name) &&
         markers.contains(database_key(manifest.id, row.name) + kDamagedMark))

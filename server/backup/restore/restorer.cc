@@ -30,7 +30,7 @@ class Pin {
   Pin(base::Env& env, Store& store, const StoredBackup& backup, const std::string& folder) : store_(store) {
     if (env.wall_clock() - backup.taken < kPinAge) return;
     const std::string key =
-        kBackups + backup.manifest.id + "/" + kPin + backup_id(env.wall_clock(), Index(env.random()));
+        kBackups + backup.manifest->id + "/" + kPin + backup_id(env.wall_clock(), Index(env.random()));
     if (put_text(store, key, "", folder)) key_ = key;
   }
   ~Pin() {
@@ -62,14 +62,14 @@ class Attempt {
         wish_(wish),
         hooks_(hooks),
         plan_(plan),
-        manifest_(plan.backup.manifest),
+        manifest_(*plan.backup.manifest),
         time_(manifest_.made) {}
 
   Result<Restored> run() {
     HQL_TRY(empty_folder(env_, folder_));
     const Pin pin(env_, catalog_.store(), plan_.backup, folder_);
     std::vector<Object> objects;
-    for (const std::string& key : keys_needed(manifest_, wish_)) objects.push_back({key, plan_.backup.sizes.at(key)});
+    for (const std::string& key : keys_needed(manifest_, wish_)) objects.push_back(*plan_.backup.find(key));
     if (!wish_.database.empty() && plan_.log.empty() && objects.size() == 1)
       return base::make_error(Code::kNotFound,
                               "backup " + manifest_.id + " has no database \"" + wish_.database + "\"");

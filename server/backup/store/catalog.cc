@@ -24,6 +24,8 @@ using base::Status;
 constexpr std::uint64_t kTextMax = std::uint64_t{64} << 20;
 constexpr base::Micros kPinMax = kDay;  // a restore that was killed holds a backup so long
 constexpr int kListingsMax = 4;         // while compaction keeps changing the store
+constexpr std::uint64_t kLargeManifest = std::uint64_t{256}
+                                         << 10;  // parsed one at a time: the tree has five times that size
 constexpr std::size_t kEndsMax = 4096;
 
 Result<std::string> read_text(Store& store, const Object& object) {
@@ -32,7 +34,7 @@ Result<std::string> read_text(Store& store, const Object& object) {
   return std::string(base::text_of(bytes));
 }
 
-Result<Manifest> read_manifest(Store& store, const Object& object) {
+Result<SharedManifest> read_manifest(Store& store, const Object& object) {
   const std::string where = object.key + " in " + store.name();
   const auto fetch = [&]() -> Result<Manifest> {
     HQL_ASSIGN(text, read_text(store, object));
@@ -43,16 +45,20 @@ Result<Manifest> read_manifest(Store& store, const Object& object) {
   // The id leads to the other objects, also when they are removed.
   if (found && found->id != id_in(object.key))
     return base::make_error(Code::kCorrupt, where + " is of backup \"" + found->id + "\"");
-  return found;
+  if (!found) return found.error();
+  found->catalogue.rows.shrink_to_fit();
+  return std::make_shared<const Manifest>(std::move(*found));
 }
 
-// `objects`: those of this backup.
-StoredBackup stored_backup(const Manifest& manifest, const std::vector<Object>& objects, const Damage& damaged,
+StoredBackup stored_backup(const SharedManifest& shared, const SharedObjects& objects, const Damage& damaged,
                            const std::string& place) {
-  StoredBackup backup{manifest, time_of_id(manifest.id).value_or(manifest.made), {}, {}, false};
-  const std::string pin = kBackups + manifest.id + "/" + kPin;
-  for (const Object& object : objects) {
-    if (damaged.count(object.key) == 0) backup.sizes[object.key] = object.bytes;
+  const Manifest& manifest = *shared;
+  StoredBackup backup{shared, time_of_id(manifest.id).value_or(manifest.made), objects, {}, {}, false};
+  const std::string folder = kBackups + manifest.id + "/";
+  const std::string pin = folder + kPin;
+  for (auto each = first_from(*objects, folder); each != objects->end() && each->key.starts_with(folder); ++each) {
+    const Object& object = *each;
+    if (damaged.contains(object.key)) backup.damaged.insert(object.key);
     if (!object.key.starts_with(pin)) continue;
     const base::Micros since = time_of_id(object.key.substr(pin.size())).value_or(0);
     backup.pinned = backup.pinned || since + kPinMax > base::posix_env().wall_clock();
@@ -61,12 +67,12 @@ StoredBackup stored_backup(const Manifest& manifest, const std::vector<Object>& 
   for (const node::CatalogueRow& row : manifest.catalogue.rows) keys.push_back(database_key(manifest.id, row.name));
   std::uint64_t bytes = 0;
   for (const std::string& key : keys) {
-    const auto size = backup.sizes.find(key);
-    if (size == backup.sizes.end()) {
+    const Object* const object = backup.find(key);
+    if (object == nullptr) {
       backup.defect = damaged.count(key) != 0 ? damaged.at(key) : (key + " in ").append(place).append(" is missing");
       return backup;
     }
-    bytes += size->second;
+    bytes += object->bytes;
   }
   if (bytes != manifest.bytes)
     backup.defect = "the objects of backup " + manifest.id + " in " + place + " have " + std::to_string(bytes) +
@@ -104,15 +110,15 @@ Result<Inventory> Catalog::list() {
       return a.first != b.first ? a.first < b.first : a.last > b.last;
     });
     std::sort(history.backups.begin(), history.backups.end(), [](const StoredBackup& a, const StoredBackup& b) {
-      return std::tie(a.manifest.catalogue.at.index, a.manifest.id) <
-             std::tie(b.manifest.catalogue.at.index, b.manifest.id);
+      return std::tie(a.manifest->catalogue.at.index, a.manifest->id) <
+             std::tie(b.manifest->catalogue.at.index, b.manifest->id);
     });
     const base::MutexLock lock(mutex_);
     witnesses_.erase(cluster);
     for (const StoredBackup& each : history.backups)
-      if (const std::string key = shared_key(each.manifest.id);
-          !each.manifest.key.empty() && each.sizes.count(key) != 0)
-        witnesses_[cluster] = {key, each.sizes.at(key)};
+      if (const Object* const shared = each.find(shared_key(each.manifest->id));
+          shared != nullptr && !each.manifest->key.empty())
+        witnesses_[cluster] = *shared;
   }
   return inventory;
 }
@@ -160,23 +166,19 @@ Status Catalog::list_backups(Inventory& inventory) {
   HQL_ASSIGN(objects, store_.list(kBackups));
   inventory.object_count += objects.size();
   std::erase_if(objects, [](const Object& object) { return !is_backup_key(object.key); });
-  std::map<std::string, std::vector<Object>> by_id;
   std::vector<Object> manifests;
-  for (const Object& object : objects) {
-    const std::string id = id_in(object.key);
-    by_id[id].push_back(object);
-    if (object.key == manifest_key(id)) manifests.push_back(object);
-  }
+  for (const Object& object : objects)
+    if (object.key == manifest_key(id_in(object.key))) manifests.push_back(object);
   const Damage damage = damage_in(objects);
-  inventory.backup_objects = std::move(objects);
+  inventory.backup_objects = std::make_shared<const std::vector<Object>>(std::move(objects));
   HQL_ASSIGN(found, fetch_manifests(manifests));
-  std::map<Version, Manifest> still_there;
+  std::map<Version, SharedManifest> still_there;
   const base::MutexLock lock(mutex_);
   for (std::size_t i = 0; i < manifests.size(); ++i) {
     const std::string id = id_in(manifests[i].key);
     if (found[i]) {
-      inventory.clusters[found[i]->cluster].backups.push_back(
-          stored_backup(*found[i], by_id[id], damage, store_.name()));
+      inventory.clusters[(*found[i])->cluster].backups.push_back(
+          stored_backup(*found[i], inventory.backup_objects, damage, store_.name()));
       still_there.emplace(Version(manifests[i].key, manifests[i].bytes), std::move(*found[i]));
     } else if (found[i].error().code != Code::kNotFound) {  // else it was removed since the listing
       inventory.unreadable.push_back({id, found[i].error().message});
@@ -186,25 +188,27 @@ Status Catalog::list_backups(Inventory& inventory) {
   return {};
 }
 
-Result<std::vector<Result<Manifest>>> Catalog::fetch_manifests(const std::vector<Object>& objects) {
-  std::vector<Result<Manifest>> found(objects.size(), Manifest());
-  std::vector<std::size_t> unknown;
+Result<std::vector<Result<SharedManifest>>> Catalog::fetch_manifests(const std::vector<Object>& objects) {
+  std::vector<Result<SharedManifest>> found(objects.size(), SharedManifest());
+  std::vector<std::size_t> small;
+  std::vector<std::size_t> large;
   {
     const base::MutexLock lock(mutex_);
     for (std::size_t i = 0; i < objects.size(); ++i) {
       const auto known = manifests_.find({objects[i].key, objects[i].bytes});
-      if (known == manifests_.end()) unknown.push_back(i);
+      if (known == manifests_.end()) (objects[i].bytes < kLargeManifest ? small : large).push_back(i);
       if (known != manifests_.end()) found[i] = known->second;
     }
   }
-  HQL_TRY(in_parallel(unknown.size(), [&](std::size_t number) -> Status {
-    const std::size_t i = unknown[number];
+  const auto fetch = [&](std::size_t i) -> Status {
     found[i] = read_manifest(store_, objects[i]);
     if (found[i]) return {};
     const Code code = found[i].error().code;
     if (code == Code::kCorrupt || code == Code::kNewerFormat || code == Code::kNotFound) return {};
     return found[i].error();
-  }));
+  };
+  HQL_TRY(in_parallel(small.size(), [&](std::size_t number) { return fetch(small[number]); }));
+  for (const std::size_t i : large) HQL_TRY(fetch(i));
   return found;
 }
 

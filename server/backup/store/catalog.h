@@ -64,7 +64,7 @@ class Catalog {
   base::Error judge_damage(const LogObject& piece, const base::Error& why);
   Damage damage_in(const std::vector<Object>& objects);
   base::Status list_backups(Inventory& inventory);
-  base::Result<std::vector<base::Result<Manifest>>> fetch_manifests(const std::vector<Object>& objects);
+  base::Result<std::vector<base::Result<SharedManifest>>> fetch_manifests(const std::vector<Object>& objects);
   base::Result<std::vector<Object>> list_log();
   base::Status add_log(const std::vector<Object>& objects, Inventory& inventory);
 
@@ -72,7 +72,7 @@ class Catalog {
   const Keys keys_;
   const Marks marks_;
   base::Mutex mutex_;
-  std::map<Version, Manifest> manifests_ GUARDED_BY(mutex_);
+  std::map<Version, SharedManifest> manifests_ GUARDED_BY(mutex_);
   std::map<Version, PieceEnd> ends_ GUARDED_BY(mutex_);
   std::set<Hole> holes_ GUARDED_BY(mutex_);  // of the last listing
   Damage damaged_ GUARDED_BY(mutex_);

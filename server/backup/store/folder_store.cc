@@ -61,9 +61,7 @@ class FolderStore final : public Store {
     if (!removed && removed.error().code != Code::kNotFound) return removed;
     // A folder that is empty now goes too; one that is not stays, which is no error. With the slash, a link to a folder stays.
     for (std::size_t end = key.rfind('/'); end != std::string::npos && end > 0; end = key.rfind('/', end - 1)) {
-      const std::string folder = path_ + "/" + key.substr(0, end + 1);
-      const auto left = env_.list(folder);
-      if (!left || !left->empty() || !env_.remove(folder)) break;
+      if (!env_.remove(path_ + "/" + key.substr(0, end + 1))) break;
     }
     return {};
   }

@@ -7,9 +7,18 @@ namespace backup {
 
 using base::Index;
 
+std::vector<Object>::const_iterator first_from(const std::vector<Object>& objects, const std::string& key) {
+  return std::partition_point(objects.begin(), objects.end(), [&](const Object& object) { return object.key < key; });
+}
+
+const Object* StoredBackup::find(const std::string& key) const {
+  const auto found = first_from(*objects, key);
+  return found != objects->end() && found->key == key && !damaged.contains(key) ? &*found : nullptr;
+}
+
 std::set<std::string> StoredBackup::lacking() const {
   std::set<std::string> names;
-  for (const node::CatalogueRow& row : manifest.catalogue.rows)
+  for (const node::CatalogueRow& row : manifest->catalogue.rows)
     if (!holds(row.name)) names.insert(row.name);
   return names;
 }
@@ -30,7 +39,7 @@ const History& Inventory::of(std::uint64_t cluster) const {
 const StoredBackup* Inventory::find(const std::string& id) const {
   for (const auto& [cluster, history] : clusters)
     for (const StoredBackup& backup : history.backups)
-      if (backup.manifest.id == id) return &backup;
+      if (backup.manifest->id == id) return &backup;
   return nullptr;
 }
 
@@ -59,7 +68,7 @@ std::vector<Span> spans_of(const History& history, const Keys& keys) {
   std::vector<Span> spans;
   for (const StoredBackup& backup : history.backups) {
     if (!backup.restores_with(keys)) continue;
-    const base::Micros made = backup.manifest.made;
+    const base::Micros made = backup.manifest->made;
     if (!spans.empty() && backup.index() <= spans.back().last) {
       spans.back().last_made = std::max(spans.back().last_made, made);
       continue;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -13,22 +14,32 @@
 
 namespace backup {
 
-struct StoredBackup {
-  Manifest manifest;
-  base::Micros taken = 0;                      // wall clock; `manifest.made` is that of the last write before it
-  std::map<std::string, std::uint64_t> sizes;  // of its objects, by key; without those that are known to be damaged
-  std::string defect;                          // for people; "": all objects are there, with the right total size
-  bool pinned = false;                         // a restore reads it
+// A store may have 30 backups of 10,000 databases. So the catalog, its inventories and their copies share what is large.
+using SharedManifest = std::shared_ptr<const Manifest>;
+using SharedObjects = std::shared_ptr<const std::vector<Object>>;  // by key
 
-  [[nodiscard]] base::Index index() const { return manifest.catalogue.at.index; }
+// The first object whose key is not less than `key`.
+std::vector<Object>::const_iterator first_from(const std::vector<Object>& objects, const std::string& key);
+
+struct StoredBackup {
+  SharedManifest manifest;
+  base::Micros taken = 0;         // wall clock; `manifest->made` is that of the last write before it
+  SharedObjects objects;          // of all backups
+  std::set<std::string> damaged;  // keys of its objects
+  std::string defect;             // for people; "": all objects are there, with the right total size
+  bool pinned = false;            // a restore reads it
+
+  [[nodiscard]] base::Index index() const { return manifest->catalogue.at.index; }
+  // Null: that object is missing, or known to be damaged.
+  [[nodiscard]] const Object* find(const std::string& key) const;
   // Whether it has the objects that a restore of this one database needs.
   [[nodiscard]] bool holds(const std::string& database) const {
-    return sizes.contains(shared_key(manifest.id)) && sizes.contains(database_key(manifest.id, database));
+    return find(shared_key(manifest->id)) != nullptr && find(database_key(manifest->id, database)) != nullptr;
   }
   // The names of the databases that it should hold, and does not.
   [[nodiscard]] std::set<std::string> lacking() const;
   [[nodiscard]] bool restores_with(const Keys& keys) const {
-    return defect.empty() && (manifest.key.empty() || keys.find(manifest.key).has_value());
+    return defect.empty() && (manifest->key.empty() || keys.find(manifest->key).has_value());
   }
 };
 
@@ -58,7 +69,7 @@ struct Unreadable {
 struct Inventory {
   std::map<std::uint64_t, History> clusters;
   std::vector<Unreadable> unreadable;  // by id
-  std::vector<Object> backup_objects;  // all with keys of ours below kBackups, also those without a manifest
+  SharedObjects backup_objects;        // all with keys of ours below kBackups, also those without a manifest
   std::size_t object_count = 0;        // that were listed
 
   // An empty one when the store has nothing of this cluster.

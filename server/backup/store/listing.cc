@@ -16,9 +16,9 @@ base::Status list_backups(Catalog& catalog, const std::string& target, base::Jso
   for (const auto& [cluster, history] : inventory.clusters)
     for (const StoredBackup& each : history.backups) all.push_back(&each);
   std::stable_sort(all.begin(), all.end(),
-                   [](const auto* a, const auto* b) { return a->manifest.id < b->manifest.id; });
+                   [](const auto* a, const auto* b) { return a->manifest->id < b->manifest->id; });
   for (const StoredBackup* const each : all) {
-    const Manifest& manifest = each->manifest;
+    const Manifest& manifest = *each->manifest;
     std::string error = each->defect;
     const std::size_t count = manifest.catalogue.rows.size();
     if (const std::size_t lacking = each->lacking().size(); lacking > 0 && lacking < count)

@@ -39,7 +39,7 @@ const StoredBackup* old_one_needed(const History& history, base::Micros before) 
     // After a step of the clock, a later backup of the same index has a later time. Only the old one serves the time between.
     const bool is_base = history.log_end() > old->index() || each.index() == old->index();
     return each.taken >= before && each.defect.empty() && each.index() >= old->index() &&
-           (!is_base || each.manifest.made <= before);
+           (!is_base || each.manifest->made <= before);
   };
   return std::any_of(history.backups.begin(), history.backups.end(), replaces) ? nullptr : old;
 }
@@ -72,7 +72,7 @@ void expire(const History& history, base::Micros before, Expired& expired) {
     if (each.taken >= before || each.pinned || &each == needed || last.contains(&each)) {
       oldest_kept = std::min(oldest_kept, each.index());
     } else {
-      expired.ids.insert(each.manifest.id);
+      expired.ids.insert(each.manifest->id);
     }
   }
   expire_log(history, oldest_kept, expired);
@@ -84,7 +84,7 @@ Status remove(Store& store, const Inventory& inventory, Expired expired) {
   manifests.reserve(expired.ids.size());
   for (const std::string& id : expired.ids) manifests.push_back(manifest_key(id));
   HQL_TRY(remove_all(store, manifests));
-  for (const Object& object : inventory.backup_objects)
+  for (const Object& object : *inventory.backup_objects)
     if (const std::string id = id_in(object.key); expired.ids.count(id) != 0 && object.key != manifest_key(id))
       expired.keys.push_back(object.key);
   return remove_all(store, expired.keys);
@@ -105,13 +105,13 @@ Status find_expired(Catalog& catalog, const Inventory& inventory, std::uint64_t 
   }
   std::set<std::string> complete;
   for (const auto& [cluster, history] : inventory.clusters) {
-    for (const StoredBackup& each : history.backups) complete.insert(each.manifest.id);
+    for (const StoredBackup& each : history.backups) complete.insert(each.manifest->id);
     const auto lifetime = lifetimes.find(cluster);
     const bool silent = lifetime != lifetimes.end() && lifetime->second.alive < before;
     if (cluster == own ? !history.backups.empty() : silent) expire(history, before, expired);
   }
   const std::string unfinished = backup_id(base::posix_env().wall_clock() - kUnfinishedMax, {});
-  for (const Object& object : inventory.backup_objects)
+  for (const Object& object : *inventory.backup_objects)
     if (const std::string id = id_in(object.key); complete.count(id) == 0 && id < unfinished)
       expired.keys.push_back(object.key);
   return {};
@@ -135,7 +135,7 @@ Result<bool> remove_cluster(Catalog& catalog, std::uint64_t cluster) {
   HQL_ASSIGN(inventory, catalog.list());
   if (inventory.clusters.count(cluster) == 0) return false;
   Expired expired;
-  for (const StoredBackup& each : inventory.of(cluster).backups) expired.ids.insert(each.manifest.id);
+  for (const StoredBackup& each : inventory.of(cluster).backups) expired.ids.insert(each.manifest->id);
   expire_log(inventory.of(cluster), Index(UINT64_MAX), expired);
   expired.keys.push_back(lifetime_key(cluster));
   HQL_TRY(remove(catalog.store(), inventory, std::move(expired)));

@@ -40,7 +40,7 @@ base::Result<Lifetimes> lifetimes_of(Catalog& catalog, const Inventory& inventor
     };
     if (history.recorded) add(*history.recorded);
     for (const StoredBackup& backup : history.backups)
-      add({std::min(backup.manifest.made, backup.taken), backup.taken});
+      add({std::min(backup.manifest->made, backup.taken), backup.taken});
     if (history.log.empty()) continue;
     const auto end = catalog.end_of(history.log.back());
     if (end) {

@@ -1,6 +1,7 @@
 // What a store keeps, and what a restore finds in it (server/backup/store/retention.h, server/backup/restore/restore_plan.h,
 // server/backup/store/succession.h), in a real folder.
 #include "base/text/utc_time.h"
+#include "server/backup/answer.h"
 #include "server/backup/store/succession.h"
 #include "tests/server/backup/stored.h"
 
@@ -10,6 +11,26 @@ namespace {
 using Retention = Stored;
 using Plan = Stored;
 using Clusters = Stored;
+
+TEST_F(Stored, TwoListings_ShareTheManifest_AndABackupSharesTheObjects) {
+  const std::string id = backup(1, 2, 10);
+  Catalog catalog(*store_, {});
+  const Inventory first = *catalog.list();
+  EXPECT_EQ(first.find(id)->manifest, catalog.list()->find(id)->manifest);
+  EXPECT_EQ(first.find(id)->objects, first.backup_objects);
+}
+
+TEST(BackupAnswer, LaterThanItsPeriod_CountsOnlyWhileTheNodeWorks) {
+  const std::atomic<bool> stopping{false};
+  for (const bool works : {true, false}) {
+    Answer<int> answer;
+    const auto look = [&] {
+      answer.slot()(7);
+      return works;
+    };
+    EXPECT_EQ(answer.wait_while(stopping, look, base::kSecond / 5).has_value(), works);
+  }
+}
 
 TEST_F(Stored, ClockSteppedBetweenBackupsOfOneIndex_TheTimeBetweenStaysRestorable) {
   backup(1, 30, 10);
@@ -52,7 +73,7 @@ TEST_F(Retention, IdleBeforeBackup_AgeIsThatOfTheBackup) {
   log(1, 11, 20, 1);
   backup(1, 1, 20);
   EXPECT_EQ(*remove_older(72), 1);
-  EXPECT_EQ(plan(71)->backup.manifest.id, young);
+  EXPECT_EQ(plan(71)->backup.manifest->id, young);
 }
 
 TEST_F(Retention, LogLeadsIntoKeptDays_ItsBackupStays) {
@@ -61,7 +82,7 @@ TEST_F(Retention, LogLeadsIntoKeptDays_ItsBackupStays) {
   log(1, 11, 20, 1);
   backup(1, 1, 20);
   EXPECT_EQ(*remove_older(72), 1);
-  EXPECT_EQ(plan(71)->backup.manifest.id, first);
+  EXPECT_EQ(plan(71)->backup.manifest->id, first);
   EXPECT_EQ(plan(71)->last(), base::Index(20));
 }
 
@@ -76,7 +97,7 @@ TEST_F(Retention, IncompleteBackup_ReplacesNone) {
 TEST_F(Retention, PartialBackups_LastCopyOfEachDatabaseStays) {
   const auto partial = [this](int hours, std::uint64_t index, const std::string& held) {
     const std::string id = backup(1, hours, index);
-    Manifest manifest = inventory().find(id)->manifest;
+    Manifest manifest = *inventory().find(id)->manifest;
     manifest.catalogue.rows = {{base::DatabaseId(2), base::Term(1), "a.db", 4096, {}, 0, 0},
                                {base::DatabaseId(3), base::Term(1), "b.db", 4096, {}, 0, 0}};
     put(manifest_key(id), to_json(manifest));
@@ -151,7 +172,7 @@ TEST_F(Plan, DamagedManifests) {
   put(manifest_key(other.id), to_json(other));
   const Inventory found = inventory();
   ASSERT_EQ(found.of(1).backups.size(), 1);
-  EXPECT_EQ(found.of(1).backups.front().manifest.id, id);
+  EXPECT_EQ(found.of(1).backups.front().manifest->id, id);
   ASSERT_EQ(found.unreadable.size(), 3);
   EXPECT_EQ(found.unreadable.back().id, other.id);
   EXPECT_FALSE(remove_older(0)) << "what cannot be read may be a good backup";
@@ -175,28 +196,28 @@ TEST_F(Plan, LatestOneDamaged_RestoreRefused) {
 TEST_F(Plan, ClocksDiffer_LastEntryCounts) {
   backup(1, 1, 10);
   const std::string last = backup(1, 2, 20);
-  EXPECT_EQ(plan(0)->backup.manifest.id, last);
+  EXPECT_EQ(plan(0)->backup.manifest->id, last);
 }
 
 TEST_F(Clusters, Successor_IsLatest_AndEarlierTimesAreThePredecessors) {
   backup(7, 10, 10);
   log(7, 11, 20, 6);
   backup(3, 5, 4);
-  EXPECT_EQ(latest()->backup.manifest.cluster, 3);
+  EXPECT_EQ(latest()->backup.manifest->cluster, 3);
   EXPECT_TRUE(latest()->notes.empty());
-  EXPECT_EQ(plan(8)->backup.manifest.cluster, 7);
+  EXPECT_EQ(plan(8)->backup.manifest->cluster, 7);
 }
 
 TEST_F(Clusters, Drill_IsNotLatest_UnlessItIsTheOwn) {
   backup(1, 10, 10);
   backup(2, 5, 4);
   put(lifetime_key(1), R"({"format":1,"began_us":1,"alive_us":)" + std::to_string(ago(4)) + "}");
-  EXPECT_EQ(latest()->backup.manifest.cluster, 1);
+  EXPECT_EQ(latest()->backup.manifest->cluster, 1);
   EXPECT_EQ(latest()->notes.size(), 1);
   EXPECT_TRUE(refused(plan(11), "no backup before"));
   RestoreWish wish;
   wish.own = 2;
-  EXPECT_EQ(plan(wish)->backup.manifest.cluster, 2);
+  EXPECT_EQ(plan(wish)->backup.manifest->cluster, 2);
 }
 
 TEST_F(Clusters, ExpiredMoment_IsNotTakenFromAnOldDrill) {
