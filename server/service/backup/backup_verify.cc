@@ -56,7 +56,7 @@ Result<std::optional<std::uint64_t>> own_digest(backup::Source& source, const no
                                                 const node::DatabaseStatus* live) {
   using Digest = std::optional<std::uint64_t>;
   if (live != nullptr && live->image.applied == row.last) return Digest(live->image.digest);
-  const auto entries = source.entries(row.last.index);
+  const auto entries = source.entries(row.last.index, 1);
   if (!entries && entries.error().code != Code::kNotFound) return entries.error();
   if (!entries || entries->empty()) return Digest();
   const base::ByteView payload = base::view_of(entries->front().payload);

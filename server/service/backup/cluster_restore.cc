@@ -61,7 +61,7 @@ Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::
     found = !setting.or_empty || inventory.has_backups();
     if (!found) return {};
     HQL_ASSIGN(plan, backup::plan_restore(catalog, inventory, wish_of(setting)));
-    if (!plan.backup.manifest.key.empty()) HQL_TRY(keys.find(plan.backup.manifest.key));
+    if (!plan.backup.manifest->key.empty()) HQL_TRY(keys.find(plan.backup.manifest->key));
     return {};
   });
   if (!listed) return listed.error();
