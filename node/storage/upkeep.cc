@@ -20,6 +20,9 @@ using base::Status;
 constexpr std::uint64_t kSyncBytes = std::uint64_t{16} << 20;  // log bytes between two sync points under load
 // Entries between two sync points, if these are kSyncIdle apart. A snapshot covers the log only up to the last one.
 constexpr std::uint64_t kSyncEntries = 1000;
+// A record writes the whole catalogue. Beyond so many databases, the log must first grow by a quarter of their rows' size.
+constexpr std::uint64_t kCheapRowsMax = 256;
+constexpr std::uint64_t kLogBytesForRow = 16;
 constexpr Micros kMeasureEvery = base::kSecond;
 constexpr Micros kSealIdle = 300 * base::kMillisecond;
 constexpr Micros kSyncIdle = base::kSecond;
@@ -196,6 +199,8 @@ void Upkeep::sync(IndexDone done, Record record) {
 bool Upkeep::shared_is_saved() const { return shared_file_.current(*databases_.ledger().shared()).has_value(); }
 
 bool Upkeep::recording_is_cheap() const {
+  const std::uint64_t paid_rows = (driver_.appended_bytes() - recorded_bytes_) / kLogBytesForRow;
+  if (databases_.ledger().databases().size() > kCheapRowsMax + paid_rows) return false;
   return shared_is_saved() || driver_.appended_bytes() - saved_bytes_ >= shared_file_.bytes() / 4;
 }
 
@@ -275,6 +280,7 @@ void Upkeep::recorded(const Catalogue& catalogue) {
   if (const auto copied = copies_.in_use()) files.push_back(copied->shared);
   shared_file_.keep(std::move(files));
   has_recorded_ = true;
+  recorded_bytes_ = synced_bytes_;
   trim();
   offer_snapshot();
   round_over(base::ok(), catalogue.at.index);

@@ -43,7 +43,7 @@ class Upkeep {
   [[nodiscard]] std::uint64_t batch_max() const { return outgrown() && (syncing_ || trimming_) ? 0 : budget_.step(); }
 
   // Syncs every database; the index up to which SQLite's own files are durable. Calls that come while a round runs share the next one.
-  // `record`: what the next start may begin with is written as well; kCheaply: not when the shared state is large and little has happened since.
+  // `record`: what the next start may begin with is written as well; kCheaply: not when that is large and little has happened since.
   enum class Record : std::uint8_t { kAlways, kCheaply };
   void sync(IndexDone done, Record record = Record::kAlways);
   // As Node::compact().
@@ -110,7 +110,8 @@ class Upkeep {
   std::uint64_t synced_published_ = 0;
   base::Index synced_index_;
   base::Micros synced_at_ = 0;
-  std::uint64_t saved_bytes_ = 0;  // the same when the shared state was saved last
+  std::uint64_t saved_bytes_ = 0;     // the same when the shared state was saved last
+  std::uint64_t recorded_bytes_ = 0;  // the same for the catalogue
 
   // When the log last grew.
   std::uint64_t seen_bytes_ = 0;
