@@ -13,7 +13,8 @@ using base::DatabaseId;
 using base::Member;
 
 // A node keeps its place when it asks again, unless its claim gives it a better one.
-void LeaseDesk::enqueue(Cell& cell, Asker asker) {
+void LeaseDesk::enqueue(DatabaseId db, Cell& cell, Asker asker) {
+  asked_.insert(db);
   const auto is_same = [&](const Asker& other) { return other.member == asker.member; };
   if (const auto known = std::find_if(cell.queue.begin(), cell.queue.end(), is_same); known != cell.queue.end()) {
     known->told = false;
@@ -68,7 +69,7 @@ void LeaseDesk::activate(base::Term term, base::Micros now) {
     const Member former = std::exchange(cell.former_holder, {});
     if (is_new) cell.taken.clear();
     // A follower has not noticed the hand-over, so it makes no claim itself.
-    if (!is_new && former) enqueue(cell, {former, now, cell.lease});
+    if (!is_new && former) enqueue(db, cell, {former, now, cell.lease});
   }
   for (auto& [db, cell] : cells_) grant_next(db, cell);
 }
@@ -87,6 +88,7 @@ void LeaseDesk::deactivate() {
 
 void LeaseDesk::remove(DatabaseId db) {
   cells_.erase(db);
+  asked_.erase(db);
   stop_awaiting(db);
 }
 
@@ -116,7 +118,7 @@ void LeaseDesk::ask(DatabaseId db, Member member, base::Micros now, base::LeaseI
   const auto it = cells_.find(db);
   if (it == cells_.end()) return;
   Cell& cell = it->second;
-  enqueue(cell, {member, now, claim});
+  enqueue(db, cell, {member, now, claim});
   if (cell.holder && (cell.called_back_at == 0 || cell.holder == member) && is_wanted(cell)) {
     cell.called_back_at = now;
     hooks_.call_back(cell.holder, db, cell.lease);
@@ -157,7 +159,8 @@ void LeaseDesk::gone(Member member) {
 }
 
 void LeaseDesk::silent(Member member) {
-  for (auto& [db, cell] : cells_) {
+  for (const DatabaseId db : asked_) {
+    Cell& cell = cells_.at(db);
     if (cell.holder != member || cell.queue.empty()) continue;
     end_lease(db, cell);
     hooks_.revoked(member, db, cell.lease);
@@ -168,7 +171,7 @@ void LeaseDesk::silent(Member member) {
 void LeaseDesk::set_lagging(std::map<Member, base::Index> lagging) {
   if (lagging.empty() && lagging_.empty()) return;
   lagging_ = std::move(lagging);
-  for (auto& [db, cell] : cells_) grant_next(db, cell);
+  for (const DatabaseId db : asked_) grant_next(db, cells_.at(db));
 }
 
 bool LeaseDesk::holds(DatabaseId db, Member member, base::LeaseId lease) const {
@@ -215,7 +218,9 @@ void LeaseDesk::decided(DatabaseId db, base::Index index, base::LogId last) {
 }
 
 void LeaseDesk::tick(base::Micros now) {
-  for (auto& [db, cell] : cells_) {
+  std::erase_if(asked_, [this](DatabaseId db) { return cells_.at(db).queue.empty(); });
+  for (const DatabaseId db : asked_) {
+    Cell& cell = cells_.at(db);
     for (Asker& asker : cell.queue) {
       if (!cell.holder && can_write(cell, asker.member)) continue;
       if (asker.member == cell.holder) continue;  // it waits only for the return of its own lease
@@ -251,6 +256,7 @@ void LeaseDesk::check_invariants() const {
       CHECK(!cell.chain);
       CHECK(!is_wanted(cell) || cell.undecided || !term_ || paused_);  // nobody waits for a free lease
     }
+    CHECK(cell.queue.empty() || asked_.contains(db));
     const auto has_newer_claim = [](const Asker& a, const Asker& b) { return a.claim > b.claim; };
     CHECK(std::is_sorted(cell.queue.begin(), cell.queue.end(), has_newer_claim));
     for (const Asker& asker : cell.queue) {

@@ -114,7 +114,7 @@ class LeaseDesk {
     std::deque<Asker> queue;
     std::map<base::Incarnation, base::Origin> taken;  // the latest of each node, in this term
   };
-  static void enqueue(Cell& cell, Asker asker);
+  void enqueue(base::DatabaseId db, Cell& cell, Asker asker);
   [[nodiscard]] bool can_write(const Cell& cell, base::Member member) const;
   [[nodiscard]] std::deque<Asker>::const_iterator next_asker(const Cell& cell) const;  // the first that can write
   [[nodiscard]] bool is_wanted(const Cell& cell) const { return next_asker(cell) != cell.queue.end(); }
@@ -127,6 +127,7 @@ class LeaseDesk {
   base::Term served_last_;  // last_lease_ and Cell::taken are of this term
   std::uint64_t last_lease_ = 0;
   std::map<base::DatabaseId, Cell> cells_;
+  std::set<base::DatabaseId> asked_;  // the cells that may have a queue; a tick looks at no other
   std::map<base::Member, base::Index> lagging_;
   bool paused_ = false;
   std::set<base::DatabaseId> awaited_;  // while paused: a lease is out, or a transaction is undecided
