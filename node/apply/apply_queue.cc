@@ -160,6 +160,11 @@ std::vector<DatabaseId> ApplyQueue::ids() const {
 }
 
 const std::vector<DatabaseId>& ApplyQueue::at_work() {
+  for (const DatabaseId id : std::exchange(shown_, {})) {
+    auto place = std::lower_bound(at_work_.begin(), at_work_.end(), id);
+    if (place != at_work_.end() && *place == id) place = at_work_.erase(place);
+    if (databases_.contains(id)) at_work_.insert(place, id);
+  }
   const base::Micros now = env_.now();
   if (looked_at_ != 0 && now - looked_at_ < kLookEach * static_cast<base::Micros>(databases_.size())) return at_work_;
   looked_at_ = now;
@@ -197,7 +202,7 @@ std::size_t ApplyQueue::count() const {
 void ApplyQueue::show(DatabaseId id) {
   const auto found = databases_.find(id);
   const bool gone = found == databases_.end();
-  looked_at_ = 0;
+  shown_.push_back(id);
   base::MutexLock lock(table_mutex_);
   stopped_.erase(id);
   if (const auto row = table_.find(id); row != table_.end()) {

@@ -159,6 +159,7 @@ class ApplyQueue {
   bool halted_ = false;
   std::map<std::string, std::set<base::DatabaseId>> named_;  // the ids of databases_
   std::vector<base::DatabaseId> at_work_;
+  std::vector<base::DatabaseId> shown_;  // since the last at_work()
   base::Micros looked_at_ = 0;
   mutable base::Mutex table_mutex_;
   std::map<base::DatabaseId, ImageRow> table_ GUARDED_BY(table_mutex_);
