@@ -45,12 +45,13 @@ struct Table {
   }
 };
 
-// Has the databases check their files, in turn: all of them after a change of the directory, else some. Maintenance lane.
+// Has the databases check their files, in turn: faster after a change of the directory. Maintenance lane.
 // Each task has a copy of the object.
 struct FileChecks {
   static constexpr base::Micros kPause = base::kSecond;
-  static constexpr std::size_t kQuietCount = 256;  // a write in place does not change the directory
-  static constexpr std::size_t kBatchCount = 16;   // then other tasks of the lane run
+  static constexpr std::size_t kQuietCount = 256;     // a write in place does not change the directory
+  static constexpr std::size_t kChangedCount = 1024;  // each new database changes it
+  static constexpr std::size_t kBatchCount = 16;      // then other tasks of the lane run
 
   std::weak_ptr<Table> table;
   base::Env* env;
@@ -59,6 +60,7 @@ struct FileChecks {
   std::pair<std::int64_t, std::int64_t> changed_at = {};
   std::string last = {};  // the name
   std::size_t left = 0;   // in this round
+  std::size_t owed = 0;   // not checked since the directory has changed
 
   bool directory_has_changed() {
     struct stat info {};
@@ -70,8 +72,13 @@ struct FileChecks {
   void operator()() {
     const std::shared_ptr<Table> shared = table.lock();
     if (!shared) return;
-    if (left == 0) left = directory_has_changed() ? SIZE_MAX : kQuietCount;
+    if (left == 0 && directory_has_changed()) owed = SIZE_MAX;
     const base::MutexLock lock(shared->mutex);
+    if (left == 0) {
+      owed = std::min(owed, shared->open.size());
+      left = std::clamp(owed, kQuietCount, kChangedCount);
+      owed -= std::min(owed, left);
+    }
     left = std::min(left, shared->open.size());
     for (std::size_t count = 0; count < kBatchCount && left > 0; ++count, --left) {
       auto next = shared->open.upper_bound(last);
