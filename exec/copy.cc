@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <functional>
 
 #include "base/os/named_file.h"
@@ -84,7 +85,8 @@ Status has_no_tables(const std::string& uri, const std::string& name) {
 }  // namespace
 
 Result<std::int64_t> import_file(const std::string& path, const std::string& name,
-                                 const std::optional<base::NodeId>& node, OldTables old, int lock_wait_ms) {
+                                 const std::optional<base::NodeId>& node, OldTables old, int lock_wait_ms,
+                                 const CopyProgress& progress) {
   HQL_TRY(pages::valid_database_name(name));
   if (::access(path.c_str(), R_OK) != 0)
     return base::make_error(Code::kNotFound,
@@ -98,7 +100,18 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
   HQL_TRY(allowed());  // before any writer has to wait
   if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));
-  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path + " into " + name, -1, allowed));
+  const bool in_steps = progress && page_count > kPagesPerStep;
+  if (in_steps && sqlite3_exec(from.get(), "BEGIN; PRAGMA schema_version", nullptr, nullptr, nullptr) != SQLITE_OK)
+    return last_error(from.get(), path);
+  std::int64_t done = 0;
+  const auto before_step = [&, total = page_count * page_size, step = kPagesPerStep * page_size]() -> Status {
+    if (done == 0) HQL_TRY(allowed());
+    done = std::min(done + step, total);
+    if (in_steps) progress(done, total);
+    return {};
+  };
+  HQL_TRY(copy(to.get(), from.get(), "hql_import(): " + path + " into " + name, in_steps ? kPagesPerStep : -1,
+               before_step));
   from.reset();  // it may checkpoint the file
   vfs::note_import(to.get(), base::follow_links(path));
   return page_count;

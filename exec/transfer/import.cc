@@ -170,8 +170,12 @@ class Importer {
                               "Idempotency-Key cannot make `replace` safe to repeat; send it without, and only once");
     HQL_TRY(clock_.may_go_on());  // the client may have heard that nothing is applied
     tell("importing");
-    const auto pages = import_file(path_, request_.place.database, request_.place.node,
-                                   replaces ? OldTables::kReplace : OldTables::kRefuse, lock_wait_ms(supervisor_));
+    const auto progress = [this](std::uint64_t done, std::uint64_t total) {
+      done < total ? tell("importing", done, total) : tell("committing");
+    };
+    const auto pages =
+        import_file(path_, request_.place.database, request_.place.node,
+                    replaces ? OldTables::kReplace : OldTables::kRefuse, lock_wait_ms(supervisor_), progress);
     if (pages) return Report{Format::kSqlite};
     if (pages.error().code != base::Code::kExists) return explained(pages.error(), supervisor_);
     return base::with_facts(
