@@ -31,6 +31,12 @@ std::vector<DatabaseId> ids_of(const Ledger& ledger) {
   return ids;
 }
 
+std::size_t catalogue_bytes_of(const Ledger& ledger) {
+  std::size_t bytes = 0;
+  for (const auto& [id, database] : ledger.databases()) bytes += kCatalogueRow + database.name.size();
+  return bytes;
+}
+
 // The parts of the node that speak with the leader are asked on the loop lane.
 Leases::Hooks lease_hooks(Site& site, Hub& hub) {
   Leases::Hooks hooks;
@@ -77,6 +83,7 @@ Databases::Databases(Site& site, Hub& hub, Driver& driver, DiskRoom& room, pages
 
 void Databases::restore(RecoveredNode& recovered) {
   ledger_ = std::move(recovered.ledger);
+  catalogue_bytes_ = catalogue_bytes_of(ledger_);
   for (OpenedDatabase& database : recovered.databases) {
     if (database.state != pages::ImageState::kOk)
       site_.events.error("database " + database.database.name + ": " + base::to_string(database.error));
@@ -110,6 +117,7 @@ Decision Databases::decide(const base::Entry& entry) {
   switch (decision.effect) {
     case Effect::kCreate: {
       leases_.add(decision.db, decision.id);
+      catalogue_bytes_ += kCatalogueRow + decision.name.size();
       creating_.erase(decision.name);
       base::MutexLock lock(names_mutex_);
       names_[decision.name] = decision.db;
@@ -117,6 +125,7 @@ Decision Databases::decide(const base::Entry& entry) {
     }
     case Effect::kDrop: {
       leases_.remove(decision.db);
+      catalogue_bytes_ -= kCatalogueRow + decision.name.size();
       dropping_.erase(decision.db);
       base::MutexLock lock(names_mutex_);
       names_.erase(decision.name);
@@ -176,6 +185,7 @@ void Databases::jump(const Catalogue& catalogue, std::shared_ptr<cache::State> s
   const std::vector<DatabaseId> known = ids_of(ledger_);
   const std::shared_ptr<cache::State> before = ledger_.shared();
   ledger_ = Ledger(catalogue, std::move(shared));
+  catalogue_bytes_ = catalogue_bytes_of(ledger_);
   // Writers that wait for the lease of a database that still exists go on waiting.
   for (const DatabaseId id : known)
     if (ledger_.find(id) == nullptr) leases_.remove(id);
@@ -312,10 +322,10 @@ Status Databases::may_create() const {
                             "the cluster has " + std::to_string(ledger_.databases().size()) +
                                 " databases, as many as databases_max allows; drop one, or raise "
                                 "databases_max in the configuration of every node; nothing was created");
-  if (count * kCatalogueRowMax < kCatalogueBytesMax) return base::ok();
-  std::size_t bytes = on_their_way * kCatalogueRowMax;
-  for (const auto& [id, database] : ledger_.databases())
-    if (!dropping(id)) bytes += kCatalogueRow + database.name.size();
+  std::size_t bytes = catalogue_bytes_ + on_their_way * kCatalogueRowMax;
+  for (const auto& [id, term] : dropping_)
+    if (const Ledger::Database* const database = ledger_.find(id); database != nullptr && term == active_term_)
+      bytes -= kCatalogueRow + database->name.size();
   if (bytes + kCatalogueRowMax < kCatalogueBytesMax) return base::ok();
   return base::make_error(Code::kTooLarge, "the names of the " + std::to_string(count) +
                                                " databases fill the catalogue of a node; drop one, or use shorter "

@@ -136,6 +136,7 @@ class Databases {
   Hub& hub_;
   Driver& driver_;
   Ledger ledger_;
+  std::size_t catalogue_bytes_ = 0;  // of its rows
   Leases leases_;
   Origins origins_;
   ApplyQueue applying_;
