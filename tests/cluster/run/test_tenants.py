@@ -1,5 +1,6 @@
 """`hiqlite run` with more files than its guard checks in one turn: what one more costs, and that no change is missed."""
 import os
+import pathlib
 import shutil
 
 from launching import PYTHON, Machine, ask, finish
@@ -79,6 +80,26 @@ def switched_link_moves_all_files(workspace):
         assert finish(launcher) == 0
 
 
+def kill_while_the_catalogue_is_not_recorded(workspace):
+    cluster = Cluster(workspace, 1, STEADY).start().wait_healthy()
+    server = cluster.servers[0]
+    meta = pathlib.Path(server.data_dir, "meta")
+    with Machine(workspace, server=server) as machine:
+        assert finish(start(machine, 1500)) == 0  # each commit is a block of the log, which pays for 256 rows
+        machine.hiqlite("exec", "SELECT hql_snapshot()")
+        recorded = meta.read_bytes()
+        machine.hiqlite("exec", "SELECT hql_drop_database('users--1--db')")
+        machine.hiqlite("exec", "--db", "users--0--db", "INSERT INTO t VALUES ('kept')")
+        first = server.status()["databases"][0]["applied_index"]
+        wait_until(lambda: server.status()["databases"][0]["base_index"] == first, "a sync point")
+        machine.hiqlite("exec", "--db", "users--0--db", "INSERT INTO t VALUES ('too')")
+        assert meta.read_bytes() == recorded
+        server.kill()
+        cluster.start().wait_healthy()
+        assert server.status()["database_count"] == 1499
+        assert "kept,too" in machine.hiqlite("exec", "--db", "users--0--db", "SELECT group_concat(x) FROM t").stdout
+
+
 def large_file_shows_its_commit(workspace):
     with Machine(workspace) as machine:
         machine.call("sqlite3", "app.db", "CREATE TABLE t AS SELECT zeroblob(34000000) AS x")
@@ -86,4 +107,5 @@ def large_file_shows_its_commit(workspace):
         assert done.stdout == "34000000\n" and "\ncommitting\n" in done.stderr, done.stderr
 
 
-SCENES = scenes(record_of_paths_is_read_once, slow=(changes_among_many_files, switched_link_moves_all_files, large_file_shows_its_commit))
+SCENES = scenes(record_of_paths_is_read_once, slow=(changes_among_many_files, switched_link_moves_all_files, large_file_shows_its_commit),
+                soak=(kill_while_the_catalogue_is_not_recorded,))
