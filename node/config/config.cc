@@ -219,6 +219,9 @@ void complete_timeouts(Config& config) {
   if (heartbeat && !election)
     config.election_timeout_ms =
         std::clamp(config.heartbeat_ms * kHeartbeatsInElection, config.election_timeout_ms, 1000);
+  // Whoever sets the limit of the age expects no other one.
+  if (config.given("transaction_timeout_ms") && !config.given("idle_transaction_timeout_ms"))
+    config.idle_transaction_timeout_ms = 0;
 }
 
 }  // namespace

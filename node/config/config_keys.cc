@@ -336,6 +336,15 @@ const ConfigKey kKeys[] = {
        return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 10, 3600000, c.transaction_timeout_ms);
      },
      [](const Config& c) { return std::to_string(c.transaction_timeout_ms); }},
+    {"idle_transaction_timeout_ms", "integer",
+     "A write transaction that has been idle for longer in all, while other writers wait, cannot commit, "
+     "1000..3600000. "
+     "0: no limit, which is the default if `transaction_timeout_ms` is set.",
+     [](const Context& at, const Raw& raw, Config& c) {
+       c.idle_transaction_timeout_ms = 0;
+       return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 1000, 3600000, c.idle_transaction_timeout_ms);
+     },
+     [](const Config& c) { return std::to_string(c.idle_transaction_timeout_ms); }},
     {"pipeline", "string",
      "How transactions share round trips. \"safe\": none sees uncommitted data. \"full\": a writer sees the writers "
      "before it, so rows and errors count only once its COMMIT succeeds. \"off\": one transaction at a time.",

@@ -81,6 +81,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"heartbeat_ms", std::to_string(config.heartbeat_ms)},
       {"commit_timeout_ms", std::to_string(config.commit_timeout_ms)},
       {"statement_timeout_ms", std::to_string(config.statement_timeout_ms)},
+      {"idle_transaction_timeout_ms", std::to_string(config.idle_transaction_timeout_ms)},
       {"transaction_timeout_ms", std::to_string(config.transaction_timeout_ms)},
       {"pipeline", node::toml_string(config.pipeline)},
       {"slow_log_ms", std::to_string(config.slow_log_ms)},

@@ -202,6 +202,7 @@ node::Config Cluster::config_of(NodeId id) const {
   config.log_keep = options_.log_keep;
   config.log_sync = options_.log_sync;
   config.transaction_timeout_ms = options_.transaction_timeout_ms;
+  config.idle_transaction_timeout_ms = 0;
   config.election_timeout_ms = options_.election_timeout_ms;
   config.format_max = host(id).format_max;
   config.heartbeat_ms = options_.heartbeat_ms;
