@@ -150,8 +150,9 @@ bool ClientSocket::poll_for(short events, base::Micros deadline) const {
     const base::Micros left = std::max<base::Micros>(0, deadline - now());
     const base::Micros left_ms = std::min<base::Micros>((left + base::kMillisecond - 1) / base::kMillisecond, 60'000);
     pollfd poll{.fd = fd_, .events = events, .revents = 0};
-    if (::poll(&poll, 1, static_cast<int>(left_ms)) > 0) return true;
-    if (left == 0) return false;
+    const int ready = ::poll(&poll, 1, static_cast<int>(left_ms));
+    if (ready > 0) return true;
+    if (left == 0 || (ready == 0 && left_ms * base::kMillisecond >= left)) return false;
   }
 }
 

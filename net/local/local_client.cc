@@ -167,6 +167,17 @@ std::optional<base::Result<base::Bytes>> LocalClient::take(std::uint64_t id, std
   }
 }
 
+std::optional<base::Result<base::Bytes>> LocalClient::take_only(std::uint64_t id, base::Micros deadline) {
+  if (!connected()) return closed_by_node(name_);
+  while (socket_->wait(deadline) != ClientSocket::Io::kLate) {
+    base::Bytes payload;
+    const auto header = read_any(payload, now() + kWholeReply);
+    if (!header) return header.error();
+    if (header->id == id) return result_of(*header, std::move(payload));
+  }
+  return std::nullopt;
+}
+
 base::Result<LocalHeader> LocalClient::read_any(base::Bytes& payload, base::Micros deadline) {
   const auto fail = [this](base::Error error) {
     close_socket();

@@ -51,6 +51,8 @@ class LocalClient {
   base::Result<std::uint64_t> send(base::ByteView request, std::int64_t timeout_ms);
   // The reply to that request, once, or its error. Empty: it did not come within `timeout_ms`, and still can.
   std::optional<base::Result<base::Bytes>> take(std::uint64_t id, std::int64_t timeout_ms);
+  // The same, until `deadline` (Env::now()), but it drops the replies to all other requests. call() may follow at any time.
+  std::optional<base::Result<base::Bytes>> take_only(std::uint64_t id, base::Micros deadline);
   // False after a call that has lost the connection; the next one makes another.
   [[nodiscard]] bool connected() const { return socket_ != nullptr; }
   // Also looks whether the other side has closed the connection in the meantime.
