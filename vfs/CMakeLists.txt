@@ -4,7 +4,7 @@ hql_library(vfs
   SOURCES
     shim.cc sqlite_api.cc
     activity/activity.cc activity/board.cc activity/cancelled_statement.cc activity/client.cc activity/database_holders.cc
-    activity/served_statement.cc activity/slot.cc
+    activity/served_statement.cc activity/slot.cc activity/work_meter.cc
     image/backfill.cc image/checkpoint.cc image/database_digest.cc image/database_impl.cc
     image/database_pipeline.cc image/database_view.cc image/database_writer.cc image/held_file.cc
     image/images.cc image/internal_vfs.cc image/keeper.cc image/lock_file.cc image/open_files.cc image/page_view.cc image/publish.cc image/recovery.cc

@@ -29,8 +29,8 @@
 namespace cli {
 namespace {
 
-// One for the cluster: two programs may share some of their databases.
-constexpr char kInitLock[] = "hiqlite-run/init";
+using vfs::kInitLock;
+
 constexpr char kSingletonLock[] = "hiqlite-run/singleton/";
 constexpr int kFilesInProgress = 20;
 constexpr std::size_t kSingletonNameMax = 64;

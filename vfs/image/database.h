@@ -88,6 +88,8 @@ class Database : public pages::DatabaseImage, public ShimDatabase, public OldLib
   virtual std::optional<LockHolder> lock_holder() = 0;
   // R4. False: that transaction has ended, or its commit has begun.
   virtual bool doom_holder(const LockHolder& holder, const base::Error& reason) = 0;
+  // That transaction has worked for so long in all (vfs/activity/work_meter.h).
+  virtual void note_work(const LockHolder& holder, base::Micros time) = 0;
   // By their locks on the -shm, so also programs without the extension; one process for each lock. Nothing: ask again later.
   virtual std::optional<std::vector<OldReader>> old_readers() = 0;
 };

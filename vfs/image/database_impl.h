@@ -78,6 +78,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void doom_local_writer(const base::Error& reason) override;
   bool doom_overdue_writer(const pages::Overdue& overdue, const base::Error& reason) override;
   std::optional<LockHolder> lock_holder() override;
+  void note_work(const LockHolder& holder, base::Micros time) override;
   bool doom_holder(const LockHolder& holder, const base::Error& reason) override;
   std::optional<std::vector<OldReader>> old_readers() override;
   void drop(std::function<void(base::Status)> done) override;
@@ -92,7 +93,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   void make_room() override;
   base::Status attach(Connection& connection) override;
   void detach(Connection& connection) override;
-  base::Result<Tip> lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) override;
+  base::Result<Tip> lock(Connection& connection, const LockRequest& request, const LockWait& wait) override;
   base::Result<Tip> tip(Connection& /*connection*/) override { return current_tip(); }
   void unlock(Connection& connection) override;
   bool await_group(Connection& connection, std::uint64_t group, base::Micros deadline, const GiveUp& give_up) override;

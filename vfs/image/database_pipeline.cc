@@ -61,13 +61,19 @@ void DatabaseImpl::ask_lock(Connection& connection, const LockRequest& request, 
   go_on(lock);
 }
 
-base::Result<Tip> DatabaseImpl::lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) {
+base::Result<Tip> DatabaseImpl::lock(Connection& connection, const LockRequest& request, const LockWait& wait) {
+  const GiveUp& give_up = wait.give_up;
   const auto slot = std::make_shared<base::Future<base::Result<Tip>>>();
   // Withdraws the request if no answer comes, also when memory runs out.
   const auto withdraw = [this](Connection* asker) { unlock(*asker); };
   std::unique_ptr<Connection, decltype(withdraw)> unanswered(&connection, withdraw);
   ask_lock(connection, request, [slot](base::Result<Tip> tip) { slot->set(std::move(tip)); });
-  auto tip = slot->wait(request.deadline + kOutcomeGrace, base::now, give_up);
+  std::optional<base::Result<Tip>> tip;
+  while (wait.extend && !tip && !give_up() && base::now() < request.deadline) {
+    const std::optional<base::Micros> until = wait.extend();
+    tip = until ? slot->poll_until(*until) : lock(connection, without_patience(request, base::now()), {give_up});
+  }
+  if (!tip) tip = slot->wait(request.deadline + kOutcomeGrace, base::now, give_up);
   if (!tip) return named(base::make_error(give_up() ? base::Code::kInterrupted : base::Code::kBusy, "no write lock"));
   std::ignore = unanswered.release();
   return std::move(*tip);

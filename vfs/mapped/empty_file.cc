@@ -66,6 +66,7 @@ int lock_for_reading(sqlite3_file* file) {
   if (auto opened = open_with_placeholder(opening, file, nullptr); !opened) return fail(opened.error());
   const std::unique_ptr<EmptyFile> former(&state);
   connection_of(file)->db = state.db;
+  connection_of(file)->busy_invoker = state.busy_invoker;
   connection_of(file)->map.set_limit(&state.mmap_limit);
   return file->pMethods->xLock(file, SQLITE_LOCK_SHARED);
 }
@@ -113,6 +114,7 @@ void note_pragma(OpenRequest& request, char** arguments) {
 
 int empty_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
   if (operation == SQLITE_FCNTL_PDB) state_of(file).db = *static_cast<sqlite3**>(argument);
+  if (operation == SQLITE_FCNTL_BUSYHANDLER) state_of(file).busy_invoker = argument;
   if (operation == SQLITE_FCNTL_PRAGMA) note_pragma(state_of(file).opening.request, static_cast<char**>(argument));
   if (operation != SQLITE_FCNTL_MMAP_SIZE) return SQLITE_NOTFOUND;
   auto& limit = *static_cast<sqlite3_int64*>(argument);

@@ -41,6 +41,7 @@ struct EmptyFile {
   // The open has failed. It reports that through the automatic extension, the only way to give SQLite a text.
   std::optional<base::Error> refusal;
   sqlite3* db = nullptr;
+  const void* busy_invoker = nullptr;
   sqlite3_int64 mmap_limit = 0;  // PRAGMA mmap_size
 };
 // Null: that database of `db` is no such file.

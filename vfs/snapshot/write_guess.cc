@@ -24,6 +24,7 @@ struct Running {
   sqlite3_stmt* writer = nullptr;  // the newest running statement that is not read-only
   sqlite3_stmt* newest = nullptr;
   int count = 0;
+  int writers = 0;
 };
 
 // Without `thorough`, the search ends at a read-only statement that comes before any writer.
@@ -34,8 +35,7 @@ Running find_running(sqlite3* db, bool thorough) {
     if (running.writer == nullptr && left-- == 0) break;
     if (sqlite3_stmt_busy(at) == 0) continue;
     if (running.count++ == 0) running.newest = at;
-    if (running.writer != nullptr) continue;
-    if (sqlite3_stmt_readonly(at) == 0) running.writer = at;
+    if (sqlite3_stmt_readonly(at) == 0 && running.writers++ == 0) running.writer = at;
     if (running.writer == nullptr && !thorough) break;
   }
   return running;
@@ -51,6 +51,18 @@ const char* text_of(sqlite3_stmt* statement) {
 bool may_only_read(const char* sql) {
   if (begins_with(sql, "PRAGMA")) return true;
   return (begins_with(sql, "CREATE") || begins_with(sql, "DROP")) && base::contains_ignoring_case(sql, "EXISTS");
+}
+
+// A statement with RETURNING can stay on a row, and any statement at another database that is busy.
+// Another unfinished writer keeps the transaction open.
+bool commits_in_one_step(sqlite3* db, const Running& running) {
+  constexpr std::array<std::string_view, 10> kVerbs = {"INSERT", "UPDATE", "DELETE", "REPLACE", "WITH",
+                                                       "CREATE", "DROP",   "ALTER",  "REINDEX", "ANALYZE"};
+  if (running.writers != 1 || sqlite3_column_count(running.writer) != 0) return false;
+  const char* const sql = text_of(running.writer);
+  if (sqlite3_get_autocommit(db) == 0) return begins_with(sql, "VACUUM");  // it has run a BEGIN of its own
+  return !has_attached_database(db) &&
+         std::any_of(kVerbs.begin(), kVerbs.end(), [sql](std::string_view verb) { return begins_with(sql, verb); });
 }
 
 }  // namespace
@@ -74,14 +86,20 @@ bool WriteGuess::statement_writes(sqlite3* db) {
   found_ = running.writer != nullptr ? running.writer : running.newest;
   if (running.writer == nullptr && (running.count > 0 || !retried)) return false;
   look_at(running.writer);
+  commits_ = commits_in_one_step(db, running);
   if (retried == text_) return true;
   if (running.writer == nullptr || may_only_read(text_of(running.writer))) return false;
   return (running.count == 1 && has_one_database(db)) || knows(text_);
 }
 
+void WriteGuess::note_upgrade(sqlite3* db) {
+  commits_ = sqlite3_get_autocommit(db) != 0 && commits_in_one_step(db, find_running(db, true));
+}
+
 bool WriteGuess::note_statement(sqlite3* db) {
   const Running running = find_running(db, true);
   look_at(running.writer);
+  commits_ = commits_in_one_step(db, running);
   if (running.writer != nullptr && !knows(text_)) texts_[next_++ % texts_.size()] = text_;
   return running.count > 0;
 }

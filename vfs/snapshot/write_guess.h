@@ -39,10 +39,14 @@ class WriteGuess {
   void note_write(base::Micros now);
   // If statement_writes() has not foreseen it. False: no statement runs, so this is sqlite3_backup_step().
   bool note_statement(sqlite3* db);
+  // Instead, if the handle has a transaction or a cursor already.
+  void note_upgrade(sqlite3* db);
   // The statement will ask again, if there is a busy handler.
   void note_busy() { retried_ = text_; }
   // Whether the statement that asks is BEGIN.
   [[nodiscard]] bool statement_begins() const { return begins_; }
+  // Whether the transaction ends inside the call of sqlite3_step() that asks.
+  [[nodiscard]] bool statement_commits() const { return commits_; }
 
   void end_snapshot();
 
@@ -57,6 +61,7 @@ class WriteGuess {
   bool wrote_ = false;       // on this snapshot
   bool wrote_last_ = false;  // on the snapshot before
   bool begins_ = false;
+  bool commits_ = false;
   sqlite3_stmt* found_ = nullptr;
   std::size_t text_ = 0;  // hash of the statement that asks
   std::optional<std::size_t> retried_;
