@@ -11,6 +11,7 @@
 #include "exec/sandbox/interrupter.h"
 #include "exec/sandbox/sql_outline.h"
 #include "pages/tx.h"
+#include "vfs/activity/activity_control.h"
 #include "vfs/shim.h"
 
 namespace sql {
@@ -282,6 +283,7 @@ base::Status SqlConnections::vacuum(const Context& context, const base::Waiter& 
   if (context.timeout >= base::kMillisecond)
     uri += "&timeout_ms=" + std::to_string(context.timeout / base::kMillisecond);
   HQL_ASSIGN(db, exec::open_connection(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX));
+  vfs::declare_never_idle(db.get());
   return SqlConnection(std::move(db), context.database, site_, exec::Confined::kStream).vacuum(context, client, sink);
 }
 

@@ -90,7 +90,7 @@ base::Result<std::vector<std::string>> tables_wanted(const Request& request) {
   return list.get<std::vector<std::string>>();
 }
 
-base::Result<transfer::Report> import_of(FileCall& call, transfer::Import job, const transfer::Supervisor& supervisor) {
+base::Result<transfer::Report> import_of(FileCall& call, transfer::Import job, transfer::Supervisor supervisor) {
   const node::Config& config = call.node.config();
   HQL_TRY(check_media_type(call.request));
   if (job.is_sql_or_file && call.request.has("preview"))
@@ -122,6 +122,11 @@ base::Result<transfer::Report> import_of(FileCall& call, transfer::Import job, c
     job.answers.find = [&] { return call.answers.find(key()); };
     job.answers.keep = [&](sqlite3* db, base::Bytes answer) { return call.answers.keep(db, key(), std::move(answer)); };
   }
+  // A dump ends with its indexes, and a small script may work on large tables. So no default fits the time of a statement.
+  const bool is_trusted = call.request.caller->owns();
+  if (is_trusted && supervisor.each_is_default && call.options.timeout == 0 && !config.given("statement_timeout_ms"))
+    supervisor.each = {};
+  supervisor.may_keep_lock = is_trusted || supervisor.all.time > 0;
   return transfer::run_import(job, supervisor);
 }
 
@@ -158,7 +163,7 @@ void answer_import(FileCall& call) {
     supervisor.progress = [&progress](const char* step, std::uint64_t done, std::uint64_t total) {
       progress.add(step, done, total);
     };
-  const auto report = import_of(call, std::move(job), supervisor);
+  const auto report = import_of(call, std::move(job), std::move(supervisor));
   if (call.request.has("progress"))
     return progress.end(report ? transfer::json_of(*report) + "\n" : error_body(base::to_string(report.error())));
   if (!report) return send_error(*call.answer, report.error());
