@@ -10,6 +10,7 @@
 #include "exec/connection.h"
 #include "exec/hiqlite_files/directory.h"
 #include "pages/tx.h"
+#include "vfs/activity/activity_control.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -97,6 +98,7 @@ Result<std::int64_t> import_file(const std::string& path, const std::string& nam
   const std::string uri = uri_of(name, node) + "&hql_import=1&page_size=" + std::to_string(page_size);
   HQL_ASSIGN(to, open(uri, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE | SQLITE_OPEN_URI, "hiqlite"));
   sqlite3_busy_timeout(to.get(), lock_wait_ms);
+  vfs::declare_never_idle(to.get());
   const auto allowed = [&] { return old == OldTables::kReplace ? base::ok() : has_no_tables(uri, name); };
   HQL_TRY(allowed());  // before any writer has to wait
   if (page_count > 0) HQL_TRY(has_same_form(to.get(), from.get(), name));

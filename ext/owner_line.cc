@@ -24,6 +24,8 @@ using GiveUp = vfs::ShimDatabase::GiveUp;
 constexpr std::uint32_t kEndMs = 5000;
 constexpr std::int64_t kGraceMs = client::kGrace / base::kMillisecond;
 constexpr Micros kNewOwnerMax = 10 * base::kSecond;
+// An owner of release 0.4 never answers a request that was replaced, and stops reading a line with 64 unanswered requests.
+constexpr unsigned kReplacedMax = 32;
 
 base::Error ended() {
   return base::make_error(Code::kLeaseLost,
@@ -44,15 +46,15 @@ class Line final : public vfs::OwnerLine {
   Line(std::shared_ptr<client::Client> owner, std::string database)
       : owner_(std::move(owner)), database_(std::move(database)), mark_(owner_->traits().name, server::kWriters) {}
 
-  Result<vfs::Tip> lock(base::DatabaseId db, const vfs::LockRequest& request, const GiveUp& give_up) override {
+  Result<vfs::Tip> lock(base::DatabaseId db, const vfs::LockRequest& request, const vfs::LockWait& wait) override {
     // After a refusal the deadline is near. That is no time to find a new owner.
     const Micros owner_by = std::max(request.deadline, base::now() + kNewOwnerMax);
     const Micros time = request.deadline - base::now();
     held_ = Held::kNothing;
-    auto turn = ask_for_lock(db, request, time, give_up);
+    auto turn = ask_for_lock(db, request, time, wait);
     while (!turn && is_gone(turn.error()) && !request.reserves && base::now() < owner_by) {
       HQL_TRY(find_owner(owner_by));
-      turn = ask_for_lock(db, request, time, give_up);
+      turn = ask_for_lock(db, request, time, wait);
     }
     if (!turn) return turn.error();
     CHECK(line_ != nullptr);
@@ -121,8 +123,8 @@ class Line final : public vfs::OwnerLine {
  private:
   enum class Held : std::uint8_t { kNothing, kReservation, kLock };  // what the owner keeps for this line
 
-  Result<rpc::Turn> ask_for_lock(base::DatabaseId db, const vfs::LockRequest& request, Micros time,
-                                 const GiveUp& give_up) {
+  Result<rpc::Turn> ask_for_lock(base::DatabaseId db, vfs::LockRequest request, Micros time,
+                                 const vfs::LockWait& wait) {
     const std::uint32_t timeout = ms_of(std::max(time, request.patience));
     HQL_TRY(connect(timeout));
     const auto gone_if_cut = [this](const base::Error& why) {
@@ -131,14 +133,20 @@ class Line final : public vfs::OwnerLine {
     };
     if (!old_owner_) {
       const Micros silent_at = base::now() + timeout * base::kMillisecond + vfs::kOutcomeGrace;
-      const auto ends = [&] { return base::now() >= silent_at || (give_up && give_up()); };
-      const auto reply = ask_owner({.op = rpc::Op::kTakeTurn,
-                                    .text = database_,
-                                    .number = db.value,
-                                    .timeout_ms = ms_of(time),
-                                    .request = rpc::encode(request),
-                                    .wait_ms = ms_of(request.patience + base::kMillisecond - 1)},
-                                   timeout, ends);
+      const auto ends = [&] { return base::now() >= silent_at || (wait.give_up && wait.give_up()); };
+      const rpc::Call call{.op = rpc::Op::kTakeTurn,
+                           .text = database_,
+                           .number = db.value,
+                           .timeout_ms = ms_of(time),
+                           .request = rpc::encode(request),
+                           .wait_ms = ms_of(request.patience + base::kMillisecond - 1)};
+      const std::optional<Result<Bytes>> answer =
+          wait.extend ? stay_queued(call, {ends, wait.extend}) : ask_owner(call, timeout, ends);
+      if (!answer) {
+        const vfs::LockRequest last = vfs::without_patience(request, base::now());
+        return ask_for_lock(db, last, last.deadline - base::now(), {wait.give_up});
+      }
+      const Result<Bytes>& reply = *answer;
       if (reply) return rpc::decode_turn(*reply);
       if (reply.error().code == Code::kInterrupted && base::now() >= silent_at)
         return base::make_error(
@@ -147,8 +155,26 @@ class Line final : public vfs::OwnerLine {
       if (!client::is_older_node(reply.error())) return gone_if_cut(reply.error());
       old_owner_ = true;
     }
+    // Such an owner cannot end a wait early.
+    if (wait.extend) request.patience = std::max<Micros>(0, wait.extend().value_or(0) - base::now());
     auto turn = client::lock_at_old_owner(asker(), database_, db, request, time);
     return turn ? std::move(turn) : gone_if_cut(turn.error());
+  }
+
+  // Nothing: the busy timeout is over, and the caller must replace the request.
+  std::optional<Result<Bytes>> stay_queued(const rpc::Call& call, const vfs::LockWait& wait) {
+    auto line = std::move(line_);  // closing it withdraws the request
+    const auto id = line->send(rpc::encode(call), call.timeout_ms + kGraceMs);
+    if (!id) return id.error();
+    while (const std::optional<Micros> until = wait.extend()) {
+      if (auto reply = line->take_only(*id, *until)) {
+        if (line->connected()) line_ = std::move(line);
+        return reply;
+      }
+      if (wait.give_up()) return base::make_error(Code::kInterrupted, "the request was given up");
+    }
+    if (++replaced_ % kReplacedMax != 0) line_ = std::move(line);
+    return std::nullopt;
   }
 
   // R16: the owner has ended with the commit. Once the next one has a lease and has published what came before it, the
@@ -207,6 +233,7 @@ class Line final : public vfs::OwnerLine {
   server::Mark mark_;
   std::unique_ptr<net::LocalClient> line_;
   bool old_owner_ = false;  // it does not know kTakeTurn
+  unsigned replaced_ = 0;
   Held held_ = Held::kNothing;
   // Of the last lock.
   rpc::LostCommit lost_;

@@ -298,7 +298,10 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
     if (all.attached == data_dir) return id;
     before = all.attached_id;
   }
-  auto watch = server::watch_owner(place, [board] { board->interrupt_cancelled(); });
+  auto watch = server::watch_owner(place, [board] {
+    board->interrupt_cancelled();
+    board->sample_work();
+  });
   if (before) vfs::unbind_node(before);
   defaults.client = server::owner_client(place);
   defaults.launcher_fence = vfs::launcher_fence(data_dir);

@@ -254,6 +254,7 @@ class Migrating {
 
 Result<int> migrate(const MigrateParams& params, const std::vector<Migration>& migrations) {
   HQL_ASSIGN(db, open_database(params.database, params.node, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE));
+  vfs::declare_never_idle(db.get());
   // These come first. They change nothing: each was applied already, or fails.
   for (const Migration& migration : migrations)
     if (!migration.up) HQL_TRY(Migrating(db.get(), params, migration).apply());

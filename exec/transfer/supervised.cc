@@ -116,6 +116,7 @@ base::Result<base::Connection> open_place(const Place& place, int flags, const S
                             flags | SQLITE_OPEN_URI | SQLITE_OPEN_NOMUTEX);
   if (!db) return explained(db.error(), supervisor);
   sqlite3_busy_timeout(db->get(), lock_wait_ms(supervisor));
+  if (supervisor.may_keep_lock) vfs::declare_never_idle(db->get());
   return db;
 }
 

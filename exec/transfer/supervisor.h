@@ -58,6 +58,8 @@ struct Supervisor {
   base::Micros began = 0;          // Env::now()
   TimeLimit lock;                  // to wait for other writers
   std::uint64_t unpacked_max = 0;  // `bytes` of the user, for the content of a gzip file; 0: no limit
+  // False: its SQL may be hostile and has no end, so its work counts for idle_transaction_timeout_ms.
+  bool may_keep_lock = true;
   // An error ends the work, and is its error. Another thread may call this one too (exec/sandbox/interrupter.h).
   std::function<base::Status()> may_go_on;
   // `done` of `total` bytes; a `total` of 0 is not known. Called often.

@@ -33,8 +33,24 @@ Member successor(const raft::Status& status, Member last_time) {
 
 }  // namespace
 
+void StuckWriters::doom_if_overdue(base::DatabaseId db, const std::string& name, pages::DatabaseImage& image,
+                                   Limit limit) {
+  const bool only_idle = limit == Limit::kIdleTime;
+  const int limit_ms = only_idle ? site_.config.idle_transaction_timeout_ms : site_.config.transaction_timeout_ms;
+  if (limit_ms == 0) return;
+  const pages::Overdue overdue{site_.now() - limit_ms * base::kMillisecond, databases_.leases().wanted(db), only_idle};
+  const std::string what = "database " + name + ": the write transaction was " + (only_idle ? "idle" : "open") +
+                           " for longer than " + std::to_string(limit_ms) + " ms (" +
+                           (only_idle ? "idle_transaction_timeout_ms" : "transaction_timeout_ms") +
+                           ") while others waited to write";
+  if (!image.doom_overdue_writer(overdue, base::make_error(base::Code::kLeaseLost, what + "; it was not applied")))
+    return;
+  site_.events.add("doomed", what);
+  // Every other transaction has lost the write lock, and the next one may use the lease already.
+  if (image.status().doomed_since != 0 && !PLANTED_BUG("stuck_keeps_lease")) databases_.leases().forsake(db);
+}
+
 void StuckWriters::tick() {
-  const int limit_ms = site_.config.transaction_timeout_ms;
   ApplyQueue& applying = databases_.applying();
   bool any_doomed = false;
   bool stuck = false;
@@ -42,17 +58,8 @@ void StuckWriters::tick() {
     const SharedImage image = applying.image(db);
     const Ledger::Database* const database = databases_.ledger().find(db);
     if (!image || database == nullptr || applying.stopped(db)) continue;
-    if (limit_ms > 0) {
-      const pages::Overdue overdue{site_.now() - limit_ms * base::kMillisecond, databases_.leases().wanted(db)};
-      const std::string what = "database " + database->name + ": the write transaction was open for longer than " +
-                               std::to_string(limit_ms) + " ms (transaction_timeout_ms) while others waited to write";
-      const base::Error why = base::make_error(base::Code::kLeaseLost, what + "; it was not applied");
-      if (image->doom_overdue_writer(overdue, why)) {
-        site_.events.add("doomed", what);
-        // Every other transaction has lost the write lock, and the next one may use the lease already.
-        if (image->status().doomed_since != 0 && !PLANTED_BUG("stuck_keeps_lease")) databases_.leases().forsake(db);
-      }
-    }
+    doom_if_overdue(db, database->name, *image, Limit::kAge);
+    doom_if_overdue(db, database->name, *image, Limit::kIdleTime);
     const Micros since = image->status().doomed_since;
     any_doomed |= since != 0;
     stuck |= since != 0 && site_.now() - since >= kStuckMax;

@@ -1,6 +1,6 @@
 // StuckWriters: local transactions that keep others from writing (ARCHITECTURE 5.2, R4). Loop lane.
 //
-// A write transaction of the application that is older than transaction_timeout_ms while somebody waits is doomed: it can no longer
+// A write transaction that passes idle_transaction_timeout_ms or transaction_timeout_ms while somebody waits is doomed: it can no longer
 // commit, and loses the write lock. But an attached library that writes the -wal itself keeps WRITER until its application ends the
 // transaction, which may be never. Then a leader transfers leadership, so that the database can be written elsewhere, and a follower gives the
 // lease back. The same holds for a statement of the executor that nobody can interrupt (Execution::Blocked).
@@ -20,6 +20,9 @@ class StuckWriters {
   void tick();
 
  private:
+  enum class Limit : std::uint8_t { kAge, kIdleTime };
+
+  void doom_if_overdue(base::DatabaseId db, const std::string& name, pages::DatabaseImage& image, Limit limit);
   void hand_over();
 
   Site& site_;

@@ -1,13 +1,16 @@
 // See node_activity.h.
 #include "server/activity/node_activity.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <nlohmann/json.hpp>
 
 #include "base/checksum.h"
 #include "base/log.h"
+#include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
 #include "exec/request.h"
 #include "server/activity/slow_log.h"
@@ -55,6 +58,18 @@ std::string held_for(const ActivityRow& row) {
   return process_text(row.client) + ", for " + age + "; hql_cancel('" + to_string(row.id) + "') ends its transaction";
 }
 
+// False: it is stopped or gone, or in a namespace that this process cannot see.
+bool process_runs(std::uint32_t pid) {
+  const int fd = base::open_tracked(("/proc/" + std::to_string(pid) + "/stat").c_str(), O_RDONLY);
+  if (fd < 0) return false;
+  std::array<char, 64> head{};  // pid (name) state
+  const ssize_t size = ::read(fd, head.data(), head.size());
+  base::close_tracked(fd);
+  std::string_view text(head.data(), size > 0 ? static_cast<std::size_t>(size) : 0);
+  text.remove_prefix(text.rfind(')') + 1);
+  return text.starts_with(" R") || text.starts_with(" S") || text.starts_with(" D");
+}
+
 }  // namespace
 
 // A row, and how to cancel it.
@@ -65,6 +80,8 @@ struct NodeActivity::Entry {
   std::optional<vfs::LockHolder> lock = {};
   vfs::ActivitySlot* shared = nullptr;  // of an attached process
   base::Origin request = {};
+  Micros worked = 0;
+  bool ends_by_itself = false;
 };
 
 struct NodeActivity::Survey {
@@ -160,7 +177,9 @@ void NodeActivity::add_slot(Survey& found, vfs::SlotView view, vfs::Client clien
                       std::move(client),
                       found.now - view.since,
                       std::move(view.sql)},
-              .shared = shared};
+              .shared = shared,
+              .worked = view.worked,
+              .ends_by_itself = view.ends_by_itself};
   const auto lock = found.locks.find(view.database);
   if (lock != found.locks.end() && lock->second.name.ticket == view.ticket && view.ticket != 0) {
     entry.lock = found.locks.extract(lock).mapped();
@@ -327,6 +346,14 @@ void NodeActivity::warn_of(const std::vector<const Entry*>& blockers) {
   blocked_writers_.swap(texts);
 }
 
+// An attached process may have no thread that samples its work.
+void NodeActivity::note_work(const Entry& holder) {
+  const std::uint64_t line = holder.lock->name.line;
+  const bool works = holder.ends_by_itself && line != 0 && process_runs(lines_.pid(line));
+  if (const auto database = images_.find(holder.row.database))
+    database->note_work(*holder.lock, works ? holder.row.age : std::min(holder.worked, holder.row.age));
+}
+
 // Much cheaper than survey() while many requests wait.
 bool NodeActivity::has_old_writer(Micros now) {
   Micros oldest = now;
@@ -334,6 +361,7 @@ bool NodeActivity::has_old_writer(Micros now) {
     if (view.phase == Phase::kCommits) oldest = std::min(oldest, view.since);
   };
   for (const auto& [database, lock] : lock_holders()) oldest = std::min(oldest, lock.since);
+  if (now - oldest >= kNamedAfter) return true;
   for (const vfs::SlotView& view : board_->views()) note(view);
   for (const auto& [line, process] : processes_)
     visit_slots(process, [&note](vfs::ActivitySlot&, const vfs::SlotView& view) { note(view); });
@@ -343,6 +371,7 @@ bool NodeActivity::has_old_writer(Micros now) {
 std::map<std::string, std::string> NodeActivity::look() {
   const Micros now = node_.now();
   if (now - readers_looked_at_ >= kOldAfter) look_for_old_readers();
+  board_->sample_work();
   const std::vector<Entry> entries = has_old_writer(now) ? survey() : std::vector<Entry>();
   std::set<std::string_view> wanted;  // forwarded requests wait for the executor, and not in the queue of the lock
   for (const Entry& entry : entries)
@@ -354,6 +383,7 @@ std::map<std::string, std::string> NodeActivity::look() {
     // A commit frees the lock of its node, but keeps the write lease from the other nodes.
     if (entry.row.state == "committing") holders.try_emplace(entry.row.database, vfs::kHeldBy + held_for(entry.row));
     if (!entry.lock) continue;
+    note_work(entry);
     holders[entry.row.database] = vfs::kHeldBy + held_for(entry.row);
     const bool blocks =
         entry.lock->wanted || wanted.contains(entry.row.database) || warned_.contains(entry.row.id.number);

@@ -62,6 +62,7 @@ class NodeActivity {
   // kRefused: only the end of its process ends it.
   base::Result<Cancel> cancel(std::uint64_t id);
   // Call it a few times a second. Returns the write locks that have been held for a while, as for ActivityBoard::set_holders().
+  // Also tells each write lock for how long its holder has worked.
   std::map<std::string, std::string> look();
 
  private:
@@ -81,6 +82,7 @@ class NodeActivity {
   void add_unnamed(Survey& found);
   std::map<std::string, vfs::LockHolder> lock_holders();
   void look_for_old_readers();
+  void note_work(const Entry& holder);
   void warn_of(const std::vector<const Entry*>& blockers);
   [[nodiscard]] bool has_old_writer(base::Micros now);
   Cancel cancel_request(const Entry& entry);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/mutex.h"
+#include "base/os/posix_env.h"
 #include "server/service/attached_writers.h"
 #include "vfs/activity/client.h"
 
@@ -48,7 +49,7 @@ class AttachedWriters::Writer final : public vfs::Connection {
     if (!doomed_) doomed_ = reason;
   }
   bool is_executor() const override { return false; }
-  bool is_committing() const override { return committing.load(); }
+  bool is_committing() const override { return committing.load() || base::now() < next_part_by.load(); }
   const char* kind() const override { return "attached process"; }
   vfs::HolderName holder_name() const override { return {vfs::activity_id(ticket), line}; }
   std::optional<base::Error> doomed() {
@@ -63,6 +64,9 @@ class AttachedWriters::Writer final : public vfs::Connection {
   std::optional<pages::TxAbort> chain;  // what ends the parts that it has sent (R15)
   bool gone = false;                    // the line was closed
   std::atomic<bool> committing{false};
+  std::atomic<Micros> next_part_by{0};  // until then its chain counts as a commit that runs
+  vfs::LockRequest request;             // the last one
+  Answered refused;                     // set while that request is queued
   std::unique_ptr<OldLibrary> old;
 
  private:

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "base/fault.h"
 #include "client/rpc/attached_call.h"
@@ -18,6 +19,18 @@ using base::Bytes;
 using base::Code;
 using base::Micros;
 using base::Result;
+
+// A process that takes longer for the next part of its commit may be stopped.
+constexpr Micros kNextPartWithin = 2 * base::kSecond;
+
+// Its library ends the wait itself, and asks again after an early refusal (vfs::LockWait::extend).
+bool spends_busy_timeout(const vfs::LockRequest& request) {
+  return !request.reserves && request.patience > base::kSecond;
+}
+
+base::Error node_is_stopping() {
+  return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
+}
 
 }  // namespace
 
@@ -86,7 +99,12 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   auto part = pages::decode_tx_part(call.request);
   if (!part) return done(part.error());
   writer->chain = {part->db, part->origin, part->lease_term, part->lease};
-  node_.submit_part(std::move(*part), deadline, plain(std::move(done)));
+  writer->next_part_by = deadline;
+  node_.submit_part(std::move(*part), deadline,
+                    [this, writer, answer = plain(std::move(done))](const base::Status& status) {
+                      writer->next_part_by = node_.now() + kNextPartWithin;
+                      answer(status);
+                    });
 }
 
 // R24, for the commits that no pipeline answers.
@@ -132,7 +150,7 @@ Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t lin
     if (resends || known.state == Writer::State::kReserved) return found->second;
   }
   end(line);  // what is left of a transaction whose end was lost
-  if (finishing_) return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
+  if (finishing_) return node_is_stopping();
   if (database == nullptr || database->params().id != db) {
     // The id of a database is the index of its creation.
     if (node_.database_id(call.text) == db || node_.applied().value < db.value)
@@ -146,11 +164,13 @@ Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t lin
 
 void AttachedWriters::ask_lock(std::uint64_t line, const rpc::Call& call, vfs::LockRequest request,
                                const Answered& refused, std::function<void(const WriterPtr&, vfs::Tip)> granted) {
+  dismiss(line, base::make_error(Code::kBusy, "a later request has replaced this one"));
   const auto found = writer_for(line, call);
   if (!found) {
     if (found.error().code != Code::kBusy) return refused(found.error());
     // The library counts its patience as time that it has waited.
-    return loop_.post_at(node_.now() + request.patience, [refused, why = found.error()] { refused(why); });
+    const Micros pause = spends_busy_timeout(request) ? vfs::kStall : request.patience;
+    return loop_.post_at(node_.now() + pause, [refused, why = found.error()] { refused(why); });
   }
   const WriterPtr& writer = *found;
   CHECK(!writer->gone);
@@ -158,22 +178,33 @@ void AttachedWriters::ask_lock(std::uint64_t line, const rpc::Call& call, vfs::L
   writer->state = Writer::State::kAsking;
   if (const auto since = waits_since_.extract(line)) request.since = since.mapped();
   if (request.since == 0) request.since = node_.now();
-  const auto answered = [this, writer, request, refused, granted = std::move(granted)](Result<vfs::Tip>& tip) {
+  writer->request = request;
+  writer->refused = refused;
+  const auto answered = [this, writer, granted = std::move(granted)](Result<vfs::Tip>& tip) {
     if (stopped_ || writer->gone) return;
     if (!tip) {
-      if (!request.reserves) waits_since_[writer->line] = request.since;
       base::Error why = tip.error();
       if (why.code == Code::kBusy) why.message += board_.holder_of(writer->database.params().name);
-      end(writer->line);
-      return refused(why);
+      return dismiss(writer->line, why);
     }
-    writer->state = request.reserves ? Writer::State::kReserved : Writer::State::kLocked;
+    writer->state = writer->request.reserves ? Writer::State::kReserved : Writer::State::kLocked;
+    writer->refused = nullptr;
     granted(writer, std::move(*tip));
   };
   writer->database.ask_lock(*writer, request, [this, answered](Result<vfs::Tip> tip) {
     if (loop_.is_current()) return answered(tip);
     loop_.post_and_help([answered, tip = std::move(tip)]() mutable { answered(tip); });
   });
+}
+
+// Refuses the request that the line has in the queue, if any. Its next request gets the same place.
+void AttachedWriters::dismiss(std::uint64_t line, const base::Error& why) {
+  const auto found = writers_.find(line);
+  if (found == writers_.end() || !found->second->refused) return;
+  const Answered refused = std::exchange(found->second->refused, nullptr);
+  if (!found->second->request.reserves) waits_since_[line] = found->second->request.since;
+  end(line);
+  loop_.post([refused, why] { refused(why); });  // an answer that fails ends the line, which the caller may still use
 }
 
 void AttachedWriters::lock(std::uint64_t line, const rpc::Call& call, const Answered& done) {
@@ -270,6 +301,10 @@ void AttachedWriters::ended(std::uint64_t line) {
 
 void AttachedWriters::finish(Micros deadline, std::function<void()> done) {
   finishing_ = true;
+  std::vector<std::uint64_t> patient;
+  for (const auto& [line, writer] : writers_)
+    if (spends_busy_timeout(writer->request)) patient.push_back(line);
+  for (const std::uint64_t line : patient) dismiss(line, node_is_stopping());
   const auto writes = [](const auto& each) { return each.second->state != Writer::State::kReserved; };
   if (std::none_of(writers_.begin(), writers_.end(), writes) || node_.now() >= deadline) return done();
   loop_.post_at(node_.now() + kLookAgain, [this, deadline, done = std::move(done)] { finish(deadline, done); });

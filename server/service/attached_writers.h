@@ -54,6 +54,7 @@ class AttachedWriters {
   void ask_lock(std::uint64_t line, const rpc::Call& call, vfs::LockRequest request, const Answered& refused,
                 std::function<void(const WriterPtr&, vfs::Tip)> granted);
   base::Result<WriterPtr> writer_for(std::uint64_t line, const rpc::Call& call);
+  void dismiss(std::uint64_t line, const base::Error& why);
   void look(const rpc::Call& call, const Answered& done);
   void join(const WriterPtr& writer, const rpc::Call& call, const Answered& done);
   void on_loop(base::Task task);  // any thread

@@ -49,6 +49,7 @@ Activity::Activity(std::shared_ptr<ActivityBoard> board, std::string database, O
 }
 
 Activity::~Activity() {
+  work_.end();
   host_handle_ = nullptr;
   finish();
   board_->remove(*this);
@@ -145,6 +146,23 @@ void Activity::begin_write(std::uint64_t ticket) {
   enter(Phase::kWrites);
 }
 
+// The statements of the node's clients get no time for their work: a client could keep the lock with one after the other.
+void Activity::begin_work(EndedBy ended_by) {
+  const bool is_own = work_.kind() == WorkMeter::Kind::kOwnCode;
+  if (phase_ == Phase::kIdle || (of_node_ && !is_own)) return;
+  work_.begin(*slot_, host_handle_.load(kRelaxed));
+  if (!is_own && ended_by == EndedBy::kApplication) return;
+  flags_ |= ActivitySlot::kEndsByItself;
+  publish();
+}
+
+void Activity::end_work() {
+  work_.end();
+  if ((flags_ & ActivitySlot::kEndsByItself) == 0) return;
+  flags_ &= ~ActivitySlot::kEndsByItself;
+  if (phase_ != Phase::kIdle) publish();
+}
+
 bool Activity::begin_commit() {
   if (phase_ == Phase::kIdle) return true;
   std::uint64_t word = word_for(phase_);
@@ -173,6 +191,7 @@ bool Activity::show_sql(const char* sql) {
     end_sql(board_->now());
   }
   slot_->set_sql(text);
+  work_.note_sql();
   return true;
 }
 

@@ -16,6 +16,7 @@
 #include "base/sqlite.h"
 #include "vfs/activity/board.h"
 #include "vfs/activity/cancelled_statement.h"
+#include "vfs/activity/work_meter.h"
 
 namespace vfs {
 
@@ -28,6 +29,7 @@ base::Error cancelled_error(const std::string& database);
 class Activity {
  public:
   enum class Of : std::uint8_t { kConnection, kExecutor };
+  enum class EndedBy : std::uint8_t { kApplication, kStatement };
 
   Activity(std::shared_ptr<ActivityBoard> board, std::string database, Of of);
   ~Activity();
@@ -36,6 +38,8 @@ class Activity {
 
   [[nodiscard]] ActivityBoard& board() const { return *board_; }
   [[nodiscard]] ActivitySlot* slot() const { return slot_; }
+  [[nodiscard]] WorkMeter& work() { return work_; }
+  [[nodiscard]] const WorkMeter& work() const { return work_; }
   // These two: any thread.
   [[nodiscard]] bool is_cancelled() const { return slot_->is_cancelled(); }
   [[nodiscard]] std::uint64_t ticket() const { return slot_->ticket.load(); }
@@ -51,6 +55,9 @@ class Activity {
   // `ticket`: Tip::ticket.
   void set_ticket(std::uint64_t ticket) { slot_->ticket.store(ticket != 0 ? ticket : id_, std::memory_order_relaxed); }
   void begin_write(std::uint64_t ticket);
+  // SQLite takes its write lock, and releases it.
+  void begin_work(EndedBy ended_by);
+  void end_work();
   // False: it was cancelled. True: it no longer can be.
   [[nodiscard]] bool begin_commit();
   // SQLite gets the error of the cancel, so no retry follows.
@@ -65,6 +72,7 @@ class Activity {
   // SQLite tells a VFS nothing about the later statements of a transaction, except by the pages that they read.
   void note_page_read() {
     if (--reads_until_search_ == 0) find_statement();
+    work_.note_page();
   }
 
  private:
@@ -110,6 +118,7 @@ class Activity {
 
   std::uint64_t reported_id_ = 0;  // of the last activity whose cancel SQLite has heard
   CancelledStatement unreported_;
+  WorkMeter work_{*board_};
 
   const std::string database_;
   std::unique_ptr<ActivitySlot> own_slot_;  // if the board has no table, or that is full

@@ -9,8 +9,9 @@ namespace vfs {
 
 struct ActivityControl {
   static constexpr int kOperation = 0x48510000 + SlotTable::kLayout;
-  sqlite3_stmt* statement = nullptr;  // in; may be null
-  ActivitySlot* slot = nullptr;       // out
+  static constexpr int kNeverIdle = 0x48520000;  // has no argument
+  sqlite3_stmt* statement = nullptr;             // in; may be null
+  ActivitySlot* slot = nullptr;                  // out
 };
 
 // Valid while `db` is open. Null: the database is not replicated.
@@ -25,6 +26,10 @@ inline void announce_statement(sqlite3* db, sqlite3_stmt* statement) {
   ActivityControl control{statement};
   sqlite3_file_control(db, "main", ActivityControl::kOperation, &control);
 }
+
+// The caller ends each write transaction of `db` itself, and waits for no application meanwhile. So idle_transaction_timeout_ms
+// concerns these transactions only while the process is stopped.
+inline void declare_never_idle(sqlite3* db) { sqlite3_file_control(db, "main", ActivityControl::kNeverIdle, nullptr); }
 
 // kInterrupted after hql_cancel(), until the transaction ends. `slot` may be null. Any thread.
 inline base::Status refuse_if_cancelled(const ActivitySlot* slot) {

@@ -79,6 +79,11 @@ void ActivityBoard::interrupt_cancelled() {
   }
 }
 
+void ActivityBoard::sample_work() {
+  const base::MutexLock lock(mutex_);
+  for (Activity* const activity : all_) activity->work_.sample();
+}
+
 std::string ActivityBoard::holder_of(const std::string& database) {
   const base::MutexLock lock(mutex_);
   const auto found = holders_.find(database);

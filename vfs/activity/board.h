@@ -61,6 +61,10 @@ class ActivityBoard {
   bool cancel(std::uint64_t id);
   // Calls sqlite3_interrupt() for what was cancelled. Without it a statement of the host runs until it reads a page.
   void interrupt_cancelled();
+  // WorkMeter::sample() for all. Call it a few times a second.
+  void sample_work();
+  // Another process reads the slots.
+  [[nodiscard]] bool is_shared() const { return table_ != nullptr; }
 
   // Who has the write lock, on any node, as the end of an error, from kHeldBy on. "": nobody has had it for long.
   std::string holder_of(const std::string& database);

@@ -33,6 +33,11 @@ std::optional<LockHolder> DatabaseImpl::lock_holder() {
   return find_lock_holder();
 }
 
+void DatabaseImpl::note_work(const LockHolder& holder, base::Micros time) {
+  const base::MutexLock lock(mutex_);
+  if (pipeline_.write_lock().held_since() == holder.since) pipeline_.note_work(time);
+}
+
 bool DatabaseImpl::doom_holder(const LockHolder& holder, const base::Error& reason) {
   base::MutexLock lock(mutex_);
   const auto present = find_lock_holder();

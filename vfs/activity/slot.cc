@@ -41,6 +41,11 @@ void ActivitySlot::set_sql(std::string_view text) {
   version.store(before + 2, std::memory_order_release);
 }
 
+bool ActivitySlot::ends_by_itself() const {
+  const std::uint64_t word = state.load();
+  return (word & kEndsByItself) != 0 || phase_of(word) == Phase::kCommits;
+}
+
 std::optional<SlotView> ActivitySlot::read() const {
   const std::uint64_t word = state.load();
   if (phase_of(word) == Phase::kIdle || phase_of(word) > Phase::kCommits) return std::nullopt;
@@ -50,12 +55,14 @@ std::optional<SlotView> ActivitySlot::read() const {
                 .cancelled = (word & kCancelled) != 0,
                 .served = (word & kServed) != 0,
                 .of_executor = (word & kOfExecutor) != 0,
+                .ends_by_itself = ends_by_itself(),
                 .since = since.load(),
                 .refused_at = refused_at.load(),
                 .ticket = ticket.load(),
                 .request = request.load(),
                 .database = racy_copy(database, kDatabaseMax),
                 .sql = racy_copy(sql, std::min<std::size_t>(sql_size.load(), kSqlMax))};
+  if (!view.of_executor) view.worked = static_cast<base::Micros>(view.request);
   std::atomic_thread_fence(std::memory_order_acquire);
   if (version_before % 2 != 0 || version.load() != version_before) view.sql.clear();
   if (state.load() >> kIdShift != view.id) return std::nullopt;

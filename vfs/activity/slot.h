@@ -1,5 +1,5 @@
 // ActivitySlot: what one connection is doing, in memory that another thread or process reads without a lock (ARCHITECTURE 14).
-// The thread of the connection writes it. Others only call read() and cancel().
+// The thread of the connection writes it. Others only read it, cancel(), and add to worked().
 // SlotTable: the slots of an attached process, which the owner of the node maps too. Layout: docs/internals/formats.md, "Activity".
 #pragma once
 
@@ -32,10 +32,12 @@ struct SlotView {
   bool cancelled = false;
   bool served = false;  // the node runs a statement on it for a client
   bool of_executor = false;
+  bool ends_by_itself = false;
   base::Micros since = 0;
   base::Micros refused_at = 0;
   std::uint64_t ticket = 0;
   std::uint64_t request = 0;
+  base::Micros worked = 0;
   std::string database;
   std::string sql;  // with its values
   Client client;    // of a served statement; without a pid: the process of the slot
@@ -49,6 +51,7 @@ struct alignas(64) ActivitySlot {
   static constexpr std::uint64_t kCancelled = 8;
   static constexpr std::uint64_t kServed = 16;
   static constexpr std::uint64_t kOfExecutor = 32;
+  static constexpr std::uint64_t kEndsByItself = 64;
   static constexpr int kIdShift = 8;
 
   std::atomic<std::uint64_t>
@@ -61,6 +64,11 @@ struct alignas(64) ActivitySlot {
   std::atomic<std::uint32_t> sql_size;
   char sql[kSqlMax];
   char database[kDatabaseMax];
+
+  // Microseconds (work_meter.h). The layout has no free word, and only an executor has a request.
+  std::atomic<std::uint64_t>& worked() { return request; }
+  // The write transaction ends without another call of the application.
+  [[nodiscard]] bool ends_by_itself() const;
 
   void set_sql(std::string_view text);  // of at most kSqlMax bytes
   // Only for the writer.

@@ -98,7 +98,8 @@ bool DatabaseImpl::doom_overdue_writer(const pages::Overdue& overdue, const base
   if (writer == nullptr || writer->is_executor() || writer->is_committing() || (old && old->stuck_since != 0))
     return false;
   const base::Micros now = params_.env->now();
-  const base::Micros since = old ? old->since : pipeline_.write_lock().held_since();
+  const base::Micros worked = overdue.only_idle ? pipeline_.write_lock().worked() : 0;
+  const base::Micros since = old ? old->since : pipeline_.write_lock().held_since() + worked;
   // A writer without a busy timeout waits only for a moment. It counts if it came after the limit.
   const base::Micros wanted_at = overdue.lease_is_wanted ? now : pipeline_.write_lock().wanted_at(now);
   if (wanted_at == 0 || since >= overdue.began_before - (now - wanted_at)) return false;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstring>
 #include <thread>
 #include <utility>
 
@@ -15,19 +16,24 @@
 namespace vfs {
 namespace {
 
+// The longest sleep of SQLite's busy timeout. A waiter notices an interrupt or a cancel after each sleep.
+constexpr base::Micros kSleepMax = 100 * base::kMillisecond;
+
 // xSleep and the busy handler are not told which file was busy.
 struct LastBusy {
   const BusyWait* who = nullptr;  // only compared
   base::Micros at = 0;            // of the BUSY code, then of the sleep
   base::Micros deferred = 0;
   BusyWait::Outlook outlook = BusyWait::Outlook::kMayPass;
+  bool extends = false;  // BusyWait::extend() calls the handler
 };
 thread_local LastBusy last_busy;
 
 // The busy handler follows a BUSY code at once. A later sleep belongs to something else, or the thread was preempted.
 bool defer(base::Micros time) {
   const base::Micros now = base::now();
-  if (last_busy.who == nullptr || last_busy.deferred != 0 || now - last_busy.at > kPatience) return false;
+  if (last_busy.who == nullptr || last_busy.deferred != 0) return false;
+  if (!last_busy.extends && now - last_busy.at > kPatience) return false;
   last_busy.deferred = time;
   last_busy.at = now;
   return true;
@@ -44,6 +50,24 @@ void BusyWait::begin_attempt() {
 }
 
 int BusyWait::covered_code() const { return continues_ && due_ <= refused_at_ ? code_ : SQLITE_OK; }
+
+bool BusyWait::can_extend() const { return continues_ && code_ == SQLITE_BUSY; }
+
+std::optional<base::Micros> BusyWait::extend(const void* invoker) {
+  struct {
+    int (*call)(void*);
+    void* argument;
+  } handler{};
+  std::memcpy(&handler, invoker, sizeof handler);
+  for (const base::Micros now = base::now(); due_ <= now;) {
+    last_busy = {this, now, 0, outlook_, true};
+    const bool goes_on = handler.call(handler.argument) != 0;
+    const base::Micros deferred = std::exchange(last_busy, {}).deferred;
+    if (!goes_on) return std::nullopt;
+    due_ = deferred > 0 ? due_ + deferred : now + kPatience;
+  }
+  return due_;
+}
 
 int BusyWait::refuse(int code, base::Micros asked_at, Outlook outlook) {
   if (due_ == 0) due_ = asked_at;
@@ -62,7 +86,9 @@ void BusyWait::forget_refusal() {
 
 void BusyWait::expect_sleep() const { last_busy = {this, base::now(), 0, outlook_}; }
 
-bool defer_sleep(base::Micros time) { return last_busy.who != nullptr && !is_inside_sleep() && defer(time); }
+bool defer_sleep(base::Micros time) {
+  return last_busy.who != nullptr && (last_busy.extends || !is_inside_sleep()) && defer(time);
+}
 
 int busy_handler(void* context, int count) noexcept {
   return boundary(0, [&] {
@@ -76,7 +102,7 @@ int busy_handler(void* context, int count) noexcept {
       last_busy = {};
       return 0;
     }
-    if (!defer(std::min(left, kStall))) pause_for(base::kMillisecond);  // another file of the handle is busy
+    if (!defer(std::min(left, kSleepMax))) pause_for(base::kMillisecond);  // another file of the handle is busy
     return 1;
   });
 }

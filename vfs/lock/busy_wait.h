@@ -3,10 +3,12 @@
 // SQLite's busy timeout sleeps through xSleep, and counts each sleep as it asked for it. A thread that slept there would miss the
 // moment when the write lock becomes free. So xSleep returns at once, and the next attempt spends that time in the queue of the
 // lock. An attempt that has waited for longer covers the sleeps after it. So the timeout lasts as long as it says.
+// That attempt also calls the busy handler itself, each time a sleep is over. So its request can stay in the queue.
 // The thread of its connection uses it.
 #pragma once
 
 #include <cstdint>
+#include <optional>
 
 #include "base/ids.h"
 
@@ -27,6 +29,11 @@ class BusyWait {
   [[nodiscard]] base::Micros due() const { return due_; }
   // Not SQLITE_OK: the last refusal came after due(), so this attempt gets the same code without a request.
   [[nodiscard]] int covered_code() const;
+  // Whether a busy timeout or our handler has sent the statement back, after it has found another writer.
+  [[nodiscard]] bool can_extend() const;
+  // If so: calls the busy handler until due() is in the future, and returns that. Nothing: the handler has given up, and SQLite will not
+  // call it again for this statement. `invoker` is the argument of SQLITE_FCNTL_BUSYHANDLER.
+  std::optional<base::Micros> extend(const void* invoker);
   // The request that began at `asked_at` has failed with this BUSY code. Sleeps until due(), and returns the code.
   int refuse(int code, base::Micros asked_at, Outlook outlook);
   // The attempt has failed only because its snapshot was old. The next one makes a request in any case.

@@ -21,6 +21,8 @@ namespace {
 // SQLite calls no busy handler for a transaction that has read. So such a transaction waits by itself for a holder in another
 // process: the leader also says "busy" for a lease that is only slow to come back.
 constexpr base::Micros kUpgradePatience = base::kSecond;
+// A request that spends a busy timeout is renewed after this time. So a stopped process leaves the queue, and does not get the lock.
+constexpr base::Micros kQueuedMax = 2 * base::kSecond;
 
 // SQLite keeps the flag of an interrupt until the next statement begins.
 bool is_interrupted(sqlite3* db) { return db != nullptr && was_interrupted(db) && has_running_statement(db); }
@@ -63,14 +65,34 @@ int ConnectionLock::refuse(const base::Error& error, base::Micros asked_at) {
   return wait_.refuse(code, asked_at, BusyWait::Outlook::kHopeless);
 }
 
-base::Result<Tip> ConnectionLock::ask(LockRequest request, const ShimDatabase::GiveUp& give_up) {
+base::Result<Tip> ConnectionLock::ask(LockRequest request, const LockWait& wait) {
   BoundNode& node = *connection_.node;
   HQL_TRY(node.gate().still_alive());
   request.mode = connection_.mode;
   request.single_threaded = is_single_threaded();
-  auto tip = connection_.database->lock(connection_, request, [&] { return node.stopped() || give_up(); });
+  auto tip =
+      connection_.database->lock(connection_, request, {[&] { return node.stopped() || wait.give_up(); }, wait.extend});
   if (!tip && node.stopped()) return node.stopped_error();
   return tip;
+}
+
+// Not with a snapshot: SQLite must release that between its attempts.
+bool ConnectionLock::can_stay_queued() const {
+  return wait_.can_extend() && connection_.busy_invoker != nullptr && !connection_.view.open;
+}
+
+// Spends the rest of the busy timeout in the queue.
+base::Result<Tip> ConnectionLock::stay_queued(const ShimDatabase::GiveUp& give_up) {
+  const LockWait wait{give_up, [this] { return wait_.extend(connection_.busy_invoker); }};
+  for (;;) {
+    const base::Micros now = base::now();
+    const base::Micros deadline = answer_deadline();
+    // The deadline is for a cluster that does not answer. It must not end a wait for other writers.
+    const base::Micros patience = std::clamp((deadline - now) / 2, kPatience, kQueuedMax);
+    auto tip = ask({.deadline = deadline, .patience = patience, .since = waits_since_}, wait);
+    const bool has_expired = !tip && tip.error().code == base::Code::kBusy && base::now() >= now + patience;
+    if (!has_expired || give_up() || !wait.extend()) return tip;
+  }
 }
 
 // On success the state is kEarly, and the connection has the tip.
@@ -79,6 +101,7 @@ int ConnectionLock::acquire(base::Micros patience) {
   Activity& activity = connection_.activity;
   if (activity.is_cancelled()) return report_cancel(connection_);
   activity.enter(Phase::kWaits);
+  const bool stays = can_stay_queued() && wait_.extend(connection_.busy_invoker);
   if (const int rc = wait_.covered_code(); rc != SQLITE_OK) return rc;
   sqlite3* const db = connection_.db;
   const base::Micros now = base::now();
@@ -90,8 +113,12 @@ int ConnectionLock::acquire(base::Micros patience) {
   };
   connection_.clear_doom();
   state_ = State::kNone;  // a reservation ends with this request
-  auto tip = ask({.deadline = std::max(answer_deadline(), now + patience), .patience = patience, .since = waits_since_},
-                 [&] { return is_stale() || is_interrupted(db) || activity.is_cancelled(); });
+  const auto give_up = [&] { return is_stale() || is_interrupted(db) || activity.is_cancelled(); };
+  auto tip =
+      stays
+          ? stay_queued(give_up)
+          : ask({.deadline = std::max(answer_deadline(), now + patience), .patience = patience, .since = waits_since_},
+                {give_up});
   if (tip) activity.begin_write(tip->ticket);
   if (activity.is_cancelled()) {  // a later cancel finds the ticket, and takes the lock away itself
     release();
@@ -113,7 +140,7 @@ std::optional<Tip> ConnectionLock::reserve() {
   if (is_single_threaded() && locals_->has_holder()) return std::nullopt;
   connection_.activity.enter(Phase::kWaits);
   auto tip = ask({.reserves = true, .deadline = base::now() + kStall, .patience = kStall},
-                 [db = connection_.db.load()] { return is_interrupted(db); });
+                 {[db = connection_.db.load()] { return is_interrupted(db); }});
   if (!tip) return std::nullopt;
   state_ = State::kReserved;
   return std::move(*tip);
@@ -161,7 +188,10 @@ void ConnectionLock::drop_early() {
 int ConnectionLock::lock_on_snapshot() {
   sqlite3* const db = connection_.db;
   const bool has_read = db != nullptr && sqlite3_txn_state(db, nullptr) != SQLITE_TXN_NONE;
-  if (has_read) wait_.begin_attempt();
+  if (has_read) {
+    wait_.begin_attempt();
+    guess_.note_upgrade(db);
+  }
   if (db != nullptr && !has_read) connection_.backup_target = !guess_.note_statement(db);
   const base::Micros patience =
       has_read ? (locals_->has_holder() ? 0 : kUpgradePatience) : (locals_->has_explicit_holder() ? 0 : kPatience);
@@ -196,6 +226,8 @@ int ConnectionLock::lock() {
   }
   if (rc != SQLITE_OK) return rc;
   state_ = State::kWriting;
+  connection_.activity.begin_work(guess_.statement_commits() ? Activity::EndedBy::kStatement
+                                                             : Activity::EndedBy::kApplication);
   sqlite3* const db = connection_.db;
   if (db != nullptr && !connection_.is_executor())
     locals_->locked(this, sqlite3_get_autocommit(db) == 0 || guess_.statement_begins());
@@ -207,6 +239,7 @@ void ConnectionLock::release() {
   locals_->unlocked(this);
   if (const NodeUse use(*connection_.node); use) connection_.database->unlock(connection_);
   connection_.clear_doom();
+  connection_.activity.end_work();
   connection_.activity.enter(Phase::kReads);
 }
 
@@ -226,7 +259,7 @@ base::Status ConnectionLock::renew(base::Micros deadline) {
   CHECK(state_ == State::kWriting);
   passed_on_ = false;
   HQL_ASSIGN(tip, ask({.deadline = deadline, .patience = deadline - base::now(), .since = LockRequest::kBeforeAll},
-                      [] { return false; }));
+                      {[] { return false; }}));
   connection_.tip.grant = tip.grant;
   connection_.activity.set_ticket(tip.ticket);
   if (tip.digest == connection_.tip.digest) return base::ok();

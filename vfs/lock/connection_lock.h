@@ -68,7 +68,9 @@ class ConnectionLock {
   void note_answer() { refused_at_ = 0; }
 
  private:
-  base::Result<Tip> ask(LockRequest request, const ShimDatabase::GiveUp& give_up);
+  base::Result<Tip> ask(LockRequest request, const LockWait& wait);
+  [[nodiscard]] bool can_stay_queued() const;
+  base::Result<Tip> stay_queued(const ShimDatabase::GiveUp& give_up);
   int acquire(base::Micros patience);
   std::optional<Tip> reserve();
   int lock_on_snapshot();

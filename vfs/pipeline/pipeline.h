@@ -62,6 +62,7 @@ class Pipeline {
   void lock(Client who, LockRequest request, const Files& files, WriteLock::Done done);
   // Ends the lock of `who` without a change, or its reservation, or its wait. Idempotent.
   void unlock(Client who) { lock_.release(who); }
+  void note_work(base::Micros time) { lock_.note_work(time); }
   // kBusy: nothing can begin on what is pending.
   [[nodiscard]] base::Result<Tip> tip(const Files& files) const;
   // A page whose patch was made on other bytes than the page has (R11).

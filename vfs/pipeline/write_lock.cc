@@ -47,6 +47,7 @@ WriteLock::Waiter WriteLock::grant(base::Micros now) {
   holder_ = first.who;
   held_ = first.request;
   held_since_ = now;
+  worked_ = 0;
   return first;
 }
 

@@ -12,6 +12,7 @@
 // reads no clock. Its Pipeline decides when a grant is possible, because a grant needs the write lease.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <deque>
 #include <functional>
@@ -38,6 +39,9 @@ class WriteLock {
   [[nodiscard]] bool is_free() const { return state_ == State::kFree; }
   [[nodiscard]] Client holder() const { return holder_; }  // null in kFree
   [[nodiscard]] base::Micros held_since() const { return held_since_; }
+  // For how long the holder is known to have worked since then.
+  [[nodiscard]] base::Micros worked() const { return worked_; }
+  void note_work(base::Micros time) { worked_ = std::max(worked_, time); }
   [[nodiscard]] bool has_waiters() const { return !queue_.empty(); }
   // The mode of the holder, or else of the first waiter.
   [[nodiscard]] std::optional<PipelineMode> next_mode() const;
@@ -76,6 +80,7 @@ class WriteLock {
   Client holder_ = nullptr;
   LockRequest held_;  // the request of the holder
   base::Micros held_since_ = 0;
+  base::Micros worked_ = 0;
   base::Micros refused_at_ = 0;  // when a writer last left the queue with an error
   std::deque<Waiter> queue_;     // ascending by LockRequest::since
 };

@@ -29,13 +29,13 @@ OwnerLine& AttachedDatabase::line_of(const Connection& connection) {
   return *lines_.at(&connection);
 }
 
-base::Result<Tip> AttachedDatabase::lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) {
+base::Result<Tip> AttachedDatabase::lock(Connection& connection, const LockRequest& request, const LockWait& wait) {
   if (request.single_threaded && request.since != LockRequest::kBeforeAll) {
     // The reader cannot go on while its own thread waits. So this connection takes its line, and with it the reservation.
     const base::MutexLock lock(mutex_);
     if (reader_ != nullptr) lines_.at(&connection).swap(lines_.at(std::exchange(reader_, nullptr)));
   }
-  base::Result<Tip> tip = line_of(connection).lock(params_.id, request, give_up);
+  base::Result<Tip> tip = line_of(connection).lock(params_.id, request, wait);
   if (tip && request.reserves && request.single_threaded) {
     const base::MutexLock lock(mutex_);
     reader_ = &connection;

@@ -22,7 +22,7 @@ class AttachedDatabase final : public ShimDatabase {
   base::Status run_checkpoint(CheckpointMode mode, base::Micros deadline) override {
     return owner_.checkpoint(params_.name, mode, deadline);
   }
-  base::Result<Tip> lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) override;
+  base::Result<Tip> lock(Connection& connection, const LockRequest& request, const LockWait& wait) override;
   base::Result<Tip> tip(Connection& connection) override;
   void unlock(Connection& connection) override;
   // The owner answers these two in time, so `give_up` is not asked.

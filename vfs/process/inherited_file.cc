@@ -46,6 +46,8 @@ void copy_settings(const ShimConnection& from, ShimConnection& to) {
   to.db = from.db.load();
   to.sharers = from.sharers.load();
   to.timeout = from.timeout;
+  to.busy_invoker = from.busy_invoker;
+  to.activity.work().set_kind(from.activity.work().kind());
   to.writable = from.writable;
   to.opened_by = from.opened_by;
   to.knows_only_sqlite = from.knows_only_sqlite;

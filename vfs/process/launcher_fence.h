@@ -10,6 +10,8 @@
 namespace vfs {
 
 inline constexpr char kLauncherFenceVariable[] = "HIQLITE_RUN_FENCE";
+// The lock of --init and --import. One for the cluster: two programs may share some of their databases.
+inline constexpr char kInitLock[] = "hiqlite-run/init";
 
 // The value of that variable. `data_dir` is absolute.
 std::string launcher_fence_text(const std::string& data_dir, const Fence& fence);

@@ -140,6 +140,8 @@ const char* schema_name(sqlite3* db, int at) {
   return at < handle.schema_count ? handle.schemas[at].name : nullptr;
 }
 
+bool has_attached_database(sqlite3* db) { return schema_name(db, kFirstAttached) != nullptr; }
+
 bool has_one_database(sqlite3* db) {
   sqlite3_file* temporary = nullptr;
   return schema_name(db, kFirstAttached) == nullptr &&

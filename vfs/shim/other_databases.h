@@ -16,6 +16,7 @@ class ShimConnection;
 
 // Whether the handle has opened only its main database: no temporary one, and nothing is attached.
 bool has_one_database(sqlite3* db);
+bool has_attached_database(sqlite3* db);
 // An error if another database of this connection has an open write transaction, which could not commit together with this one.
 // BEGIN IMMEDIATE opens one in every database, so there the commit decides.
 base::Status check_single_database(ShimConnection& connection);

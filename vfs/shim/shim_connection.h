@@ -102,6 +102,7 @@ class ShimConnection final : public Connection {
   std::optional<base::Micros> timeout;
   const base::Micros commit_timeout;
   base::Micros busy_deadline = 0;
+  const void* busy_invoker = nullptr;  // from SQLITE_FCNTL_BUSYHANDLER
 
   OpenedBy opened_by = OpenedBy::kNodePath;
   bool writable = false;           // it was opened for writing

@@ -2,9 +2,11 @@
 // vfs/process/attached_database.h that of a node which another process owns.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -53,6 +55,20 @@ enum class CheckpointMode : std::uint8_t {
   kTruncate,  // also empties the -wal. kBusy: a reader or an open write transaction is in the way
 };
 
+// How a thread waits for the write lock.
+struct LockWait {
+  std::function<bool()> give_up = {};
+  // Set if a busy timeout runs while the request stays queued. Returns the time of its next call; the thread sleeps until then.
+  // Nothing: the timeout is over. A request without patience then replaces the queued one, and gets the answer.
+  std::function<std::optional<base::Micros>()> extend = {};
+};
+
+inline LockRequest without_patience(LockRequest request, base::Micros now) {
+  request.patience = 0;
+  request.deadline = std::max(request.deadline, now + kStall);
+  return request;
+}
+
 class ShimDatabase {
  public:
   virtual ~ShimDatabase() = default;
@@ -71,7 +87,7 @@ class ShimDatabase {
   using GiveUp = std::function<bool()>;
   // The write lock or a reservation, with the lease. With the lock, Connection::doom may be called, under the database's mutex.
   // kBusy: others write; kInterrupted: `give_up`; errors of the lease.
-  virtual base::Result<Tip> lock(Connection& connection, const LockRequest& request, const GiveUp& give_up) = 0;
+  virtual base::Result<Tip> lock(Connection& connection, const LockRequest& request, const LockWait& wait) = 0;
   // The tip again, because the files have changed.
   virtual base::Result<Tip> tip(Connection& connection) = 0;
   // Ends the lock without a commit, or the reservation. Idempotent.

@@ -157,6 +157,12 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
         if (rc == SQLITE_OK) *name = sqlite3_mprintf("%s/%z", kVfsName, *name);
         return rc;
       }
+      case SQLITE_FCNTL_BUSYHANDLER:
+        of(file).busy_invoker = argument;
+        return SQLITE_OK;
+      case ActivityControl::kNeverIdle:
+        of(file).activity.work().set_kind(WorkMeter::Kind::kOwnCode);
+        return SQLITE_OK;
       case ActivityControl::kOperation: {
         auto& control = *static_cast<ActivityControl*>(argument);
         if (of(file).view.open) of(file).activity.note_statement(control.statement);

@@ -79,6 +79,7 @@ int write_frame_header(ShimConnection& connection, std::uint32_t frame, const st
 
 int write_page(ShimConnection& connection, std::uint32_t frame, const std::byte* page) {
   Capture& capture = connection.capture;
+  connection.activity.work().note_page();
   const bool commits = capture.holds() && frame == capture.held_frame();
   if (!commits)
     if (auto added = capture.add_page(frame); !added) return report(&connection, added.error());
@@ -118,6 +119,7 @@ int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noex
     }
     if (connection.lock.is_writing())
       if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);
+    connection.activity.work().note_page();
     const auto image = connection.own.image(at.frame);
     if (!image) return wal_code(connection, report(&connection, image.error()));
     std::memcpy(out, image->data(), std::min<std::size_t>(amount, image->size()));

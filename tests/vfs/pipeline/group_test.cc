@@ -207,7 +207,7 @@ TEST_F(ShimGroup, CheckpointThatCannotEndBesideWriters_DrainsThePipeline) {
   image_test::FakeConnection newcomer;
   const auto is_admitted = [&] {
     const vfs::LockRequest wish{.reserves = true, .deadline = world.gate().now()};
-    const bool admitted = world.database("app.db").lock(newcomer, wish, [] { return false; }).has_value();
+    const bool admitted = world.database("app.db").lock(newcomer, wish, {[] { return false; }}).has_value();
     world.database("app.db").unlock(newcomer);
     return admitted;
   };
