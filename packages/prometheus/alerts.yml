@@ -4,7 +4,7 @@ groups:
   # The node applies the limits, so these alerts agree with `hiqlite status`, which shows the values.
   - name: hiqlite-warnings
     rules:
-      # No `for`: the node has waited already, and transaction_timeout_ms may end the transaction before a second scrape.
+      # No `for`: the node has waited already, and a time limit may end the transaction before a second scrape.
       - alert: HiqliteBlockedWriters
         expr: hiqlite_warning{kind="blocked_writers"} == 1
         labels: {severity: warning}
