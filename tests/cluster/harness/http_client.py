@@ -7,9 +7,9 @@ from harness import PATIENCE, Server, free_ports, patient
 SECRET = "0123456789abcdefghijklmnop"
 
 
-def ask(address, path, method="GET", body=None, headers=None):
+def ask(address, path, method="GET", body=None, headers=None, timeout=2 * PATIENCE):
     """(status, text) of one request, or (0, why) when nobody answers."""
-    client = http.client.HTTPConnection(address, timeout=2 * PATIENCE)
+    client = http.client.HTTPConnection(address, timeout=timeout)
     try:
         client.request(method, path, body, headers or {})
         answer = client.getresponse()
