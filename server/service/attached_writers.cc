@@ -28,7 +28,7 @@ bool spends_busy_timeout(const vfs::LockRequest& request) {
   return !request.reserves && request.patience > base::kSecond;
 }
 
-base::Error node_is_stopping() {
+base::Error left_to_next_node() {
   return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
 }
 
@@ -150,7 +150,7 @@ Result<AttachedWriters::WriterPtr> AttachedWriters::writer_for(std::uint64_t lin
     if (resends || known.state == Writer::State::kReserved) return found->second;
   }
   end(line);  // what is left of a transaction whose end was lost
-  if (finishing_) return node_is_stopping();
+  if (finishing_) return left_to_next_node();
   if (database == nullptr || database->params().id != db) {
     // The id of a database is the index of its creation.
     if (node_.database_id(call.text) == db || node_.applied().value < db.value)
@@ -304,7 +304,7 @@ void AttachedWriters::finish(Micros deadline, std::function<void()> done) {
   std::vector<std::uint64_t> patient;
   for (const auto& [line, writer] : writers_)
     if (spends_busy_timeout(writer->request)) patient.push_back(line);
-  for (const std::uint64_t line : patient) dismiss(line, node_is_stopping());
+  for (const std::uint64_t line : patient) dismiss(line, left_to_next_node());
   const auto writes = [](const auto& each) { return each.second->state != Writer::State::kReserved; };
   if (std::none_of(writers_.begin(), writers_.end(), writes) || node_.now() >= deadline) return done();
   loop_.post_at(node_.now() + kLookAgain, [this, deadline, done = std::move(done)] { finish(deadline, done); });
