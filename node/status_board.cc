@@ -60,8 +60,8 @@ void show_stall(NodeStatus& status, const Site& site, Micros overdue) {
 
 StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap,
                          const Peers& peers, const Members& members, Databases& databases, const Statements& statements,
-                         const Catchup& catchup, const Health& health, const PendingData& pending,
-                         const ReadLease& read_lease, const wal::Log& log)
+                         const Catchup& catchup, const CopyServer& copies, const Health& health,
+                         const PendingData& pending, const ReadLease& read_lease, const wal::Log& log)
     : site_(site),
       driver_(driver),
       room_(room),
@@ -71,6 +71,7 @@ StatusBoard::StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const
       databases_(databases),
       statements_(statements),
       catchup_(catchup),
+      copies_(copies),
       health_(health),
       pending_(pending),
       read_lease_(read_lease),
@@ -245,8 +246,8 @@ void StatusBoard::refresh() {
   next.alone = members_.alone();
   next.role = "follower";
   next.log_bytes = log_.bytes();
-  if (const auto copy = catchup_.progress())
-    next.copying = {copy->from, copy->database, copy->round, copy->pages_moved};
+  next.copying = catchup_.progress();
+  next.sending = copies_.progress();
   if (const auto blocked = statements_.blocked())
     next.blocked = {blocked->database, blocked->sql, site_.now() - blocked->since};
   if (driver_.has_core()) {

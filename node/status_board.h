@@ -17,6 +17,7 @@
 #include "node/node.h"
 #include "node/read/read_lease.h"
 #include "node/snapshot/catchup.h"
+#include "node/snapshot/copy_server.h"
 #include "node/storage/disk_room.h"
 #include "wal/log.h"
 
@@ -26,7 +27,8 @@ class StatusBoard {
  public:
   StatusBoard(Site& site, Driver& driver, const DiskRoom& room, const Bootstrap& bootstrap, const Peers& peers,
               const Members& members, Databases& databases, const Statements& statements, const Catchup& catchup,
-              const Health& health, const PendingData& pending, const ReadLease& read_lease, const wal::Log& log);
+              const CopyServer& copies, const Health& health, const PendingData& pending, const ReadLease& read_lease,
+              const wal::Log& log);
 
   // --- loop lane
   void refresh();
@@ -65,6 +67,7 @@ class StatusBoard {
   Databases& databases_;
   const Statements& statements_;
   const Catchup& catchup_;
+  const CopyServer& copies_;
   const Health& health_;
   const PendingData& pending_;
   const ReadLease& read_lease_;

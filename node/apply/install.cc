@@ -2,23 +2,36 @@
 #include <utility>
 
 #include "node/apply/apply_queue.h"
-#include "node/forward/first_page.h"
 
 namespace node {
 namespace {
 
 using base::Code;
 using base::DatabaseId;
-using base::Index;
 using base::Result;
 using base::Status;
 
 constexpr base::Micros kInstallRetry = 200 * base::kMillisecond;
 
+base::Error changed_during_transfer(const std::string& name) {
+  return base::make_error(Code::kBusy, "database " + name + " has stopped or was dropped here during the transfer");
+}
+
 }  // namespace
 
 void ApplyQueue::install(const CatalogueRow& row, pages::Replacement state, std::function<void(Status)> done) {
   make_way(std::make_shared<Installing>(Installing{row, std::move(state), std::move(done)}));
+}
+
+void ApplyQueue::reclaim(const std::string& folder, std::function<void(Status)> done) {
+  std::vector<std::string> keep;
+  keep.reserve(named_.size());
+  for (const auto& [name, ids] : named_) keep.push_back(name);
+  apply_.post([this, keep = std::move(keep), after = DatabaseId{decided_.value}, folder, done = std::move(done)] {
+    loop_.post([this, done, status = factory_.reclaim(keep, after, folder)] {
+      if (!halted_) done(status);
+    });
+  });
 }
 
 // Another database of that name goes first; and what is being applied ends.
@@ -43,6 +56,8 @@ void ApplyQueue::make_way(const InstallingPtr& installing) {
   database.page_size = installing->row.page_size;
   if (database.image) return take_state(installing);
   show(installing->row.id);
+  if (!installing->state.file) return installing->done(changed_during_transfer(database.name));
+  database.busy = true;
   make_files(installing);
 }
 
@@ -55,36 +70,49 @@ void ApplyQueue::make_files(const InstallingPtr& installing) {
     if (const Status aside = factory_.set_aside(row.name, ".set-aside-" + base::hex16(env_.random())); !aside) {
       *made = aside.error();
     } else {
-      const pages::CreateDatabase create = empty_database(row.name, {}, {}, row.page_size);
-      *made = factory_.create(create, {row.created, Index{row.id.value}});
+      *made = factory_.place(row.name, row.id, installing->state.at, *installing->state.file);
     }
     loop_.post([this, installing, made] {
       if (halted_) return;
-      if (!*made) return installing->done(made->error());
-      databases_[installing->row.id].image = SharedImage(std::move(**made));
-      take_state(installing);
+      if (*made) databases_[installing->row.id].image = SharedImage(std::move(**made));
+      end_install(*installing, installing->state.at, *made ? base::ok() : Status(made->error()));
     });
   });
 }
 
 void ApplyQueue::take_state(const InstallingPtr& installing) {
   Database& database = databases_[installing->row.id];
-  // The log has brought it further in the meantime.
-  if (!database.stopped && database.applied.index >= installing->state.at.index) return installing->done(base::ok());
+  pages::Replacement& state = installing->state;
+  // It has not changed, or the log has brought it further. It still needs the sync point, because the log will begin later.
+  const bool has_state = !database.stopped && database.applied.index >= state.at.index;
+  if (!has_state && !state.read) return installing->done(changed_during_transfer(database.name));
   database.busy = true;
   const SharedImage image = database.image;
-  const base::LogId at = installing->state.at;
-  const auto over = [this, installing, at](const Status& status) {
-    if (halted_) return;
-    databases_[installing->row.id].busy = false;
-    if (status) resume(installing->row.id, at);
-    installing->done(status);
+  const auto sync = [this, installing, image, at = has_state ? database.applied : state.at](const Status& status) {
+    if (!status) return end_install(*installing, at, status);
+    image->sync_point([this, installing, image, at](const Result<base::LogId>& base) {
+      end_install(*installing, at, base ? base::ok() : Status(base.error()));
+    });
   };
-  image->replace(std::move(installing->state), [image, over](const Status& status) {
-    if (!status) return over(status);
-    image->sync_point(
-        [image, over](const Result<base::LogId>& base) { over(base ? base::ok() : Status(base.error())); });
-  });
+  if (has_state) return sync(base::ok());
+  // The log has created the database during the transfer.
+  for (pages::PageNo page = 1; state.file && page <= state.size; ++page)
+    if (page != pages::lock_byte_page(database.page_size)) state.pages.push_back(page);
+  installing->frame_bytes = state.pages.size() * database.page_size;
+  image->replace(std::move(state), sync);
+}
+
+void ApplyQueue::end_install(const Installing& installing, base::LogId at, const Status& status) {
+  if (halted_) return;
+  Database& database = databases_[installing.row.id];
+  database.busy = false;
+  database.frame_bytes += installing.frame_bytes;  // so a checkpoint follows, and frees the space of the -wal
+  if (status) {
+    resume(installing.row.id, at);
+  } else {
+    pump(installing.row.id);
+  }
+  installing.done(status);
 }
 
 }  // namespace node

@@ -14,18 +14,53 @@ using base::Status;
 
 constexpr base::Micros kPause = 2 * base::kSecond;           // after a failure
 constexpr base::Micros kHandOverPause = 10 * base::kSecond;  // the next one may have such a database too
+constexpr base::Micros kProgressLogEvery = 10 * base::kSecond;
+constexpr base::Micros kSpoolsUnusedMax = 10 * base::kSecond;  // a leader orders a snapshot within a few heartbeats
+constexpr int kBusyFailuresMax = 3;                            // a leader that is busy more often is reported
 
 }  // namespace
 
-std::optional<CopyFetch::Progress> Catchup::progress() const {
-  return fetch_.running() || installing_ ? std::optional(fetch_.progress()) : std::nullopt;
+std::optional<CopyStatus> Catchup::progress() const {
+  if (!fetch_.running() && !copied_) return std::nullopt;
+  CopyStatus progress = fetch_.progress();
+  if (copied_) progress.databases_installed = installed_count_;
+  return progress;
+}
+
+void Catchup::cancel() { fetch_.fail(base::make_error(base::Code::kStopped, "the snapshot transfer was cancelled")); }
+
+void Catchup::peer_down(base::NodeId peer) {
+  if (peer == fetch_.progress().from)
+    fetch_.fail(base::make_error(base::Code::kTimeout, site_.node_name(peer) + " has disconnected"));
+}
+
+// Not an event: a long transfer would push all others out of hql_events.
+void Catchup::log_progress() {
+  const std::optional<CopyStatus> now = progress();
+  if (now && site_.now() < log_progress_at_) return;
+  if (now) base::log_info("copy: snapshot transfer: " + progress_text(*now));
+  log_progress_at_ = site_.now() + kProgressLogEvery;
+}
+
+// Spools stay for the next attempt, also across a restart. They are removed when a leader is there and orders none.
+// It counts ticks, so a pause of this process does not count.
+void Catchup::expire_spools() {
+  if (busy() || needed_) spools_unused_for_ = 0;
+  if (!spools_unused_for_) return;
+  const bool led = driver_.has_core() && driver_.core().leader() && peers_.reachable(driver_.core().leader());
+  *spools_unused_for_ = led ? *spools_unused_for_ + site_.config.heartbeat_ms * base::kMillisecond : 0;
+  if (*spools_unused_for_ <= kSpoolsUnusedMax || busy() || needed_) return;
+  spools_unused_for_.reset();
+  fetch_.keep_spools({});
 }
 
 void Catchup::tick() {
-  fetch_.tick();
+  if (const Status heard = link_.tick(progress().value_or(CopyStatus{})); !heard) fetch_.fail(heard.error());
+  log_progress();
+  expire_spools();
   databases_.applying().notice_stopped();
   if (log_waits_) return begin_log();
-  if (fetch_.running() || installing_ || !driver_.has_core() || site_.now() < not_before_) return;
+  if (busy() || !driver_.has_core() || site_.now() < not_before_) return;
   const base::Member leader = driver_.core().leader();
   if (leader == site_.self) return hand_over();
   if (!leader) return;
@@ -55,10 +90,20 @@ void Catchup::begin_whole(base::NodeId leader) {
   site_.events.add("copy",
                    "snapshot transfer from " + site_.node_name(leader) +
                        ": its log no longer has everything that this node lacks, or a replay would take longer");
+  if (meta_.get().copied <= databases_.ledger().at().index) return fetch_whole(leader);
+  // A restart may have interrupted an installation. No catalogue names its new databases, so their files become spools again.
+  reclaiming_ = true;
+  databases_.applying().reclaim(spool_folder(site_.config.data_dir), [this, leader](const Status& status) {
+    reclaiming_ = false;
+    if (!status) return failed(status.error());
+    fetch_whole(leader);
+  });
+}
+
+void Catchup::fetch_whole(base::NodeId leader) {
   fetch_.begin(leader, std::nullopt, [this](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
-    copied_ = std::move(*copied);
-    install_next();
+    begin_install(std::move(*copied));
   });
 }
 
@@ -76,16 +121,22 @@ void Catchup::begin_repair(base::NodeId leader, base::DatabaseId db) {
       if (each.state.at.index < needed)
         return failed(base::make_error(base::Code::kBusy,
                                        "the leader has not applied entry " + std::to_string(needed.value) + " yet"));
-    copied_ = std::move(*copied);
-    install_next();
+    begin_install(std::move(*copied));
   });
 }
 
 void Catchup::failed(const base::Error& why) {
-  installing_ = log_waits_ = false;
+  log_waits_ = false;
   copied_.reset();
+  link_.close();
+  spools_unused_for_ = 0;
   if (site_.life.over()) return;
-  site_.events.add("copy", "snapshot transfer failed, retrying: " + base::to_string(why));
+  const std::string text = "snapshot transfer failed, retrying: " + base::to_string(why);
+  site_.events.add("copy", text);
+  if ((++failures_ > kBusyFailuresMax || why.code != base::Code::kBusy) && !site_.life.stopping()) {
+    site_.events.set_last_error(text);
+    if (std::exchange(last_error_, text) != text) base::log_error("node: " + text);
+  }
   not_before_ = site_.now() + kPause;
   if (whole_ && driver_.has_core()) {
     driver_.core().snapshot_failed();  // the leader says it again when it is still needed
@@ -93,24 +144,57 @@ void Catchup::failed(const base::Error& why) {
   }
 }
 
+void Catchup::succeeded() {
+  copied_.reset();
+  link_.close();
+  failures_ = 0;
+  site_.events.withdraw_error(std::exchange(last_error_, {}));
+  spools_unused_for_ = 0;
+  if (whole_ || !databases_.applying().any_stopped()) fetch_.keep_spools({});
+}
+
+void Catchup::begin_install(Copied copied) {
+  Index ahead = meta_.get().copied;
+  for (const CopiedDatabase& each : copied.databases) ahead = std::max(ahead, each.state.at.index);
+  copied_ = std::move(copied);
+  installed_count_ = 0;
+  meta_.change([ahead](Meta& meta) { meta.copied = ahead; }, [this] { install_next(); });
+}
+
 void Catchup::install_next() {
-  if (!installing_) {
-    installing_ = true;
-    next_ = 0;
-    Index ahead = meta_.get().copied;
-    for (const CopiedDatabase& each : copied_->databases) ahead = std::max(ahead, each.state.at.index);
-    return meta_.change([ahead](Meta& meta) { meta.copied = ahead; }, [this] { install_next(); });
-  }
-  if (next_ == copied_->databases.size()) {
+  if (copied_->databases.empty()) {
     if (whole_) return begin_log();
     site_.events.add("copy", "the database is repaired" + pages_came());
-    installing_ = false;
-    copied_.reset();
+    succeeded();
     return hub_.progressed();
   }
-  CopiedDatabase& next = copied_->databases[next_++];
-  databases_.install(next.row, std::move(next.state), [this](const Status& status) {
+  if (copied_->databases.front().is_new) return seal(std::make_shared<pages::PageFile>());
+  install_first();
+}
+
+// One slice in each task. The tasks share `file`.
+void Catchup::seal(const std::shared_ptr<pages::PageFile>& file) {
+  const CopiedDatabase& next = copied_->databases.front();
+  site_.parts.maintenance->post([this, file, spool = next.spool, size = next.state.size, digest = next.state.digest] {
+    site_.post([this, file, sealed = spool->seal(size, digest, *file)] {
+      if (site_.life.over()) return;
+      if (!sealed) return failed(sealed.error());
+      if (!*sealed) return seal(file);
+      copied_->databases.front().state.file = file;
+      install_first();
+    });
+  });
+}
+
+void Catchup::install_first() {
+  CopiedDatabase next = std::move(copied_->databases.front());
+  copied_->databases.pop_front();
+  if (next.spool) next.state.read = next.spool->reader();
+  databases_.install(next.row, std::move(next.state), [this, spool = next.spool](const Status& status) {
     if (!status) return failed(status.error());
+    // If this fails, keep_spools() tries again and reports it.
+    if (spool) site_.parts.maintenance->post([spool] { static_cast<void>(spool->remove()); });
+    ++installed_count_;
     install_next();
   });
 }
@@ -127,11 +211,7 @@ void Catchup::begin_log() {
   const raft::InstallPlan how = driver_.core().begin_install(at);
   log_waits_ = how == raft::InstallPlan::kWait;
   if (log_waits_) return;
-  if (how == raft::InstallPlan::kUseless) {  // the log has come that far by itself
-    installing_ = false;
-    copied_.reset();
-    return;
-  }
+  if (how == raft::InstallPlan::kUseless) return succeeded();  // the log has come that far by itself
   shared_file_.save(*copied_->shared, at.index, [this, how, at](const Status& saved) {
     if (!saved) return failed(saved.error());
     copied_->plan.catalogue.shared = at.index;
@@ -163,8 +243,8 @@ std::string Catchup::pages_came() {
 
 void Catchup::installed() {
   const Copied copied = std::move(*copied_);
-  copied_.reset();
-  installing_ = needed_ = false;
+  succeeded();
+  needed_ = false;
   const Catalogue& catalogue = copied.plan.catalogue;
   const raft::Configuration& configuration = *copied.plan.floor.configuration;
   members_.begin(catalogue.at.index, configuration);

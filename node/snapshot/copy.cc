@@ -2,6 +2,7 @@
 #include "node/snapshot/copy.h"
 
 #include "base/error_bytes.h"
+#include "base/text/c_locale.h"
 
 namespace node {
 namespace {
@@ -42,6 +43,39 @@ base::Result<CopyRequest> decode_copy_request(base::ByteView body) {
   request.kind = static_cast<CopyRequest::Kind>(kind);
   request.fixed = fixed == 1;
   return request;
+}
+
+CopyRequest report_of(const CopyStatus& progress) {
+  CopyRequest report;
+  report.kind = CopyRequest::Kind::kHashes;
+  report.pages = {static_cast<std::uint32_t>(progress.round), progress.databases_done, progress.databases_installed,
+                  progress.databases_total};
+  for (const std::uint64_t bytes : {progress.bytes_done, progress.bytes_total})
+    for (const int shift : {0, 32}) report.pages.push_back(static_cast<std::uint32_t>(bytes >> shift));
+  return report;
+}
+
+CopyStatus reported_in(const CopyRequest& report) {
+  CopyStatus progress;
+  const std::vector<std::uint32_t>& words = report.pages;
+  if (words.size() < 8) return progress;
+  progress.round = static_cast<int>(words[0]);
+  progress.databases_done = words[1];
+  progress.databases_installed = words[2];
+  progress.databases_total = words[3];
+  progress.bytes_done = words[4] | std::uint64_t{words[5]} << 32;
+  progress.bytes_total = words[6] | std::uint64_t{words[7]} << 32;
+  return progress;
+}
+
+std::string progress_text(const CopyStatus& progress) {
+  const auto in_mib = [](std::uint64_t bytes) { return base::fixed_text(static_cast<double>(bytes) / (1 << 20), 1); };
+  std::string text = std::to_string(progress.databases_done) + " of " + std::to_string(progress.databases_total) +
+                     " databases, " + in_mib(progress.bytes_done) + " of " + in_mib(progress.bytes_total) + " MiB";
+  if (progress.databases_installed > 0)
+    return text + "; " + std::to_string(progress.databases_installed) + " installed";
+  if (progress.round > 1) text += "; round " + std::to_string(progress.round) + " fetches only what has changed";
+  return text;
 }
 
 base::Bytes encode(const CopyReply& reply) {

@@ -1,8 +1,8 @@
-// CopyFetch: takes databases from another node (node/snapshot/copy.h): only pages whose hashes differ from those here. Loop lane; files on the
-// maintenance lane.
+// CopyFetch: takes databases from another node (node/snapshot/copy.h) into spools. Loop lane; files on the maintenance lane.
 //
-// It works in rounds. In the first ones each page is of any committed state: the sender goes on writing, and its -wal is not kept for long. A round
-// moves what has changed since the one before, so each is shorter. The last round asks for one fixed state of each database.
+// It works in rounds. Each begins with the sender's newest catalogue, and fetches the databases that are not yet here in a state that new.
+// In the first rounds each page is of any committed state, so the sender's -wal is not kept for long. The last round asks for fixed states.
+// A round takes the databases in batches. The sender's views end with each batch.
 #pragma once
 
 #include <deque>
@@ -10,23 +10,23 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <string>
+#include <set>
 #include <vector>
 
 #include "node/apply/databases.h"
-#include "node/cluster/peers.h"
-#include "node/snapshot/copy.h"
-#include "node/snapshot/page_spool.h"
+#include "node/snapshot/database_fetch.h"
 
 namespace node {
 
 struct CopiedDatabase {
   CatalogueRow row;
-  pages::Replacement state;  // its `read` keeps the spooled pages
+  pages::Replacement state;          // without `read` and `file`
+  std::shared_ptr<PageSpool> spool;  // shared with tasks; null: the local database has that state
+  bool is_new = false;               // the spool has all pages
 };
 struct Copied {
   CopyPlan plan;
-  std::vector<CopiedDatabase> databases;
+  std::deque<CopiedDatabase> databases;
   // The shared state of the plan's index.
   std::shared_ptr<cache::State> shared;
   // Databases of the plan that a later entry of the log drops. The sender no longer has their pages.
@@ -36,87 +36,63 @@ struct Copied {
 class CopyFetch {
  public:
   using Done = std::function<void(base::Result<Copied>)>;
-  struct Progress {
-    base::NodeId from;
-    std::string database;
-    int round = 0;
-    std::uint64_t pages_done = 0;   // in this round
-    std::uint64_t pages_moved = 0;  // in all rounds
-  };
 
-  CopyFetch(Site& site, Peers& peers, Databases& databases) : site_(site), peers_(peers), databases_(databases) {}
+  CopyFetch(Site& site, CopyLink& link, Databases& databases) : site_(site), link_(link), databases_(databases) {}
 
-  // From `source`, which is connected: all its databases, or only `only`, and then without the shared state. One at a time.
+  // From `source`: all its databases, or only `only`, and then without the shared state. One at a time.
   void begin(base::NodeId source, std::optional<base::DatabaseId> only, Done done);
-  void on_reply(const Peer& from, const Frame& frame);
-  void tick();  // repeats what is unanswered; gives up after a while
-  void cancel();
-  void peer_down(base::NodeId peer);
+  // Ends a running fetch with that error. The next one goes on with the spools, whoever sends.
+  void fail(const base::Error& why);
+  // Forgets and removes the spools of all other databases.
+  void keep_spools(std::set<base::DatabaseId> keep);
   [[nodiscard]] bool running() const { return done_ != nullptr; }
-  [[nodiscard]] const Progress& progress() const { return progress_; }
+  [[nodiscard]] CopyStatus progress() const;
 
  private:
-  using OnBody = std::function<void(const base::Bytes&)>;
-  struct Wanted {
-    pages::PageNo page = 0;
-    std::uint64_t hash = 0;
+  struct Held {
+    std::shared_ptr<PageSpool> spool;  // shared with its pass
+    std::uint32_t page_size = 0;
+    std::optional<DatabaseFetch::Fetched> fetched;
+    std::uint64_t attempt = 0;  // that has fetched it
   };
-  struct Received {
-    std::vector<Wanted> pages;
-    base::Bytes compressed;
+  struct Turn {
+    std::size_t row = 0;  // of the plan
+    int tries = 0;
   };
-  void ask(CopyRequest request, OnBody on_body);
-  void begin_round(bool fixed);
-  void next_database();
-  void ask_hashes(std::uint64_t first);
-  void take_hashes(std::uint64_t first, const CopyHashes& hashes);
-  void ask_pages();
-  void store_next();
-  void database_done();
-  void database_dropped();
+  void begin_round(CopyRound round);
+  void take_plan(CopyPlan plan);
+  // False: only the sender's present state will do.
+  [[nodiscard]] bool row_suffices(const CatalogueRow& row) const;
+  // Whether it needs no pass in this round.
+  bool is_here(const CatalogueRow& row);
+  void next_batch();
+  void begin_pass(Turn turn, std::size_t window);
+  void end_pass(Turn turn, DatabaseFetch::Outcome outcome);
+  void count_done(const CatalogueRow& row);
   void round_done();
-  void ask_shared();
-  // Null: no page of it has come.
-  [[nodiscard]] std::shared_ptr<PageSpool> spool_of(base::DatabaseId db) const;
-  void finish(base::Result<Copied> result);
+  void ask_shared(std::uint64_t offset);
+  void succeed(std::shared_ptr<cache::State> shared);
 
   Site& site_;
-  Peers& peers_;
+  CopyLink& link_;
   Databases& databases_;
+  std::map<base::DatabaseId, Held> held_;
+
+  // The attempt.
+  std::uint64_t attempt_ = 0;
   Done done_;
-  base::NodeId source_;
   std::optional<base::DatabaseId> only_;
-  Progress progress_;
+  CopyStatus progress_;  // without the running passes
+  std::size_t batch_max_ = 0;
 
   // The round.
-  std::uint64_t copy_ = 0;
-  bool fixed_ = false;
+  CopyRound round_ = CopyRound::kMoving;
   CopyPlan plan_;
-  std::uint64_t moved_ = 0;  // pages
-  std::deque<CatalogueRow> left_;
-
-  // The database.
-  pages::PageSums local_{4096};
-  pages::Replacement state_;
-  std::uint64_t next_hash_ = 0;  // the page from which on hashes are still to be asked for; 0: none
-  std::deque<Wanted> wanted_;
-  std::size_t unstored_ = 0;       // requests for pages, from their sending until their pages are in the spool
-  std::deque<Received> received_;  // their replies; one is stored at a time
-  bool storing_ = false;
-  std::map<base::DatabaseId, std::shared_ptr<PageSpool>> spools_;  // shared with tasks, and with the result
-
-  std::vector<CopiedDatabase> copied_;
-  std::vector<base::DatabaseId> dropped_;
-  std::uint64_t shared_bytes_ = 0;
-
-  struct Asked {
-    CopyRequest request;
-    OnBody on_body;
-  };
-  std::map<std::uint64_t, Asked> asked_;  // by number: the requests that are not answered yet
-  base::Micros silent_since_ = 0;         // the last reply, or the request that came after all replies
-  base::Micros repeated_at_ = 0;
-  std::uint64_t last_number_ = 0;
+  std::uint64_t moved_ = 0;         // pages
+  std::uint64_t moved_before_ = 0;  // in the round before
+  std::deque<Turn> left_;
+  std::map<base::DatabaseId, std::shared_ptr<DatabaseFetch>> batch_;  // shared with a step while it runs
+  std::set<base::DatabaseId> dropped_;
 };
 
 }  // namespace node

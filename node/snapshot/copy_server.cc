@@ -19,6 +19,10 @@ using base::Result;
 constexpr Micros kIdleMax = 30 * base::kSecond;
 // A view keeps the -wal from being restarted, so one that need not stay is soon replaced.
 constexpr Micros kViewMax = base::kSecond;
+// Of all receivers together. Each keeps its database open, with about ten descriptors.
+constexpr std::size_t kViewCountMax = 2 * kCopyBatchMax;
+constexpr std::size_t kWaitingRequestsMax = 1024;  // a receiver repeats what gets no answer
+constexpr Micros kFailureLogPause = 10 * base::kSecond;
 constexpr int kLevel = 1;
 
 // Of pages that are not as their hashes say nothing is given away: they are added to `rotten`.
@@ -50,28 +54,49 @@ void CopyServer::on_request(const Peer& from, const Frame& frame) {
   const auto request = decode_copy_request(frame.body);
   if (!request) return peers_.reject(to.id, frame);
   Copy& copy = copies_[to.id];
-  if (copy.id != request->copy) copy = {request->copy, request->fixed, {}, {}, 0};
+  if (copy.id != request->copy) copy = {request->copy, request->fixed, {}, {}, 0, copy.progress};
   copy.used_at = site_.now();
   const Answer answer = [this, to, id = request->copy, number = request->number](Result<Bytes> body) {
+    if (!body) note_failure(to.id, body.error());
     if (!peers_.reachable(to)) return;
     const CopyReply reply{id, number, std::move(body)};
     peers_.send(to.id, base::Channel::kData, FrameKind::kCopyReply, encode(reply));
   };
+  if (is_report(*request)) {
+    copy.progress = reported_in(*request);
+    return answer(Bytes());
+  }
   switch (request->kind) {
     case CopyRequest::Kind::kPlan:
       return plan(copy, answer);
     case CopyRequest::Kind::kHashes:
-      return with_view(to.id, *request, answer,
-                       [this, request = *request, answer](const View& view) { hashes(request, view, answer); });
     case CopyRequest::Kind::kPages:
-      return with_view(to.id, *request, answer,
-                       [this, request = *request, answer](const View& view) { pages(request, view, answer); });
+      if (waiting_.size() < kWaitingRequestsMax) waiting_.push_back({to.id, *request, answer});
+      return serve_waiting();
     case CopyRequest::Kind::kShared:
       return shared(*request, copy, answer);
     case CopyRequest::Kind::kEnd:
+      std::erase_if(waiting_, [to](const Waiting& each) { return each.peer == to.id; });
       copy.views.clear();  // the log is kept a little longer: it is what the other node asks for next
       return;
   }
+}
+
+void CopyServer::note_failure(base::NodeId peer, const base::Error& why) {
+  if (is_transient_in_copy(why.code) || why.code == Code::kDropped || site_.now() < quiet_until_) return;
+  quiet_until_ = site_.now() + kFailureLogPause;
+  site_.events.error("snapshot transfer to " + site_.node_name(peer) + " failed: " + base::to_string(why));
+}
+
+std::vector<CopyStatus> CopyServer::progress() const {
+  std::vector<CopyStatus> all;
+  for (const auto& [peer, copy] : copies_) {
+    if (copy.progress.round == 0) continue;
+    all.push_back(copy.progress);
+    all.back().from = site_.self.id;
+    all.back().to = peer;
+  }
+  return all;
 }
 
 void CopyServer::plan(Copy& copy, const Answer& answer) {
@@ -86,7 +111,7 @@ void CopyServer::plan(Copy& copy, const Answer& answer) {
       rows.size() != databases_.ledger().databases().size() || !std::all_of(rows.begin(), rows.end(), is_there);
   if (!plan.floor.configuration)
     return answer(base::make_error(Code::kBusy, site_.node_name(site_.self.id) + " has recorded no state yet"));
-  copy.plan = plan.catalogue;
+  copy.plan = Hold{plan.catalogue.at, plan.catalogue.shared};
   answer(encode(plan));
 }
 
@@ -96,15 +121,51 @@ Result<Catalogue> CopyServer::begin_backup() {
   if (!record.at.index)
     return base::make_error(Code::kBusy, site_.node_name(site_.self.id) + " has recorded no state yet; try again");
   Copy& copy = copies_[kBackup];
-  copy.plan = record;
+  copy.plan = Hold{record.at, record.shared};
   copy.used_at = site_.now();
   return record;
 }
 
-void CopyServer::with_view(base::NodeId peer, const CopyRequest& request, const Answer& answer,
-                           std::function<void(const View&)> use) {
-  const Held& held = copies_[peer].views[request.db];
-  if (held.view && (request.fixed || site_.now() - held.since < kViewMax)) return use(held.view);
+CopyServer::Copy* CopyServer::copy_of(const Waiting& waiting) {
+  const auto found = copies_.find(waiting.peer);
+  return found != copies_.end() && found->second.id == waiting.request.copy ? &found->second : nullptr;
+}
+
+void CopyServer::serve_waiting() {
+  while (!opening_ && !waiting_.empty()) {
+    const Waiting next = std::move(waiting_.front());
+    waiting_.pop_front();
+    const Copy* const copy = copy_of(next);
+    if (copy == nullptr) continue;
+    if (const auto held = copy->views.find(next.request.db); held != copy->views.end()) {
+      serve(next, held->second.view);
+    } else {
+      open_view(next);
+    }
+  }
+}
+
+void CopyServer::serve(const Waiting& next, const View& view) {
+  if (next.request.kind == CopyRequest::Kind::kHashes) return hashes(next.request, view, next.answer);
+  pages(next.request, view, next.answer);
+}
+
+// The receiver with the most views loses its oldest. Receivers of older releases end no view, and need only their newest.
+void CopyServer::make_room_for_view() {
+  std::size_t count = 0;
+  std::map<base::DatabaseId, Held>* most = nullptr;
+  for (auto& [peer, copy] : copies_) {
+    count += copy.views.size();
+    if (most == nullptr || copy.views.size() > most->size()) most = &copy.views;
+  }
+  if (most == nullptr || count < kViewCountMax) return;
+  const auto older = [](const auto& left, const auto& right) { return left.second.since < right.second.since; };
+  most->erase(std::min_element(most->begin(), most->end(), older));
+}
+
+void CopyServer::open_view(const Waiting& next) {
+  const CopyRequest& request = next.request;
+  const Answer& answer = next.answer;
   const Ledger& ledger = databases_.ledger();
   if (request.db.value <= ledger.at().index.value && ledger.find(request.db) == nullptr)
     return answer(base::make_error(Code::kDropped, "database " + std::to_string(request.db.value) + " was dropped"));
@@ -112,13 +173,17 @@ void CopyServer::with_view(base::NodeId peer, const CopyRequest& request, const 
   if (!image || databases_.applying().stopped(request.db))
     return answer(base::make_error(
         Code::kNotFound, "database " + std::to_string(request.db.value) + " is not there, or has stopped there"));
-  image->view([this, peer, copy = request.copy, db = request.db, answer, image,
-               use = std::move(use)](const Result<View>& view) {
-    if (!view) return answer(view.error());
-    const auto it = copies_.find(peer);
-    if (it == copies_.end() || it->second.id != copy) return;  // it has begun another one
-    it->second.views[db] = {*view, site_.now()};
-    use(*view);
+  make_room_for_view();
+  opening_ = true;
+  image->view([this, next, image](const Result<View>& view) {
+    opening_ = false;
+    if (!view) {
+      next.answer(view.error());
+    } else if (Copy* const copy = copy_of(next)) {
+      copy->views[next.request.db] = {*view, site_.now()};
+      serve(next, *view);
+    }
+    serve_waiting();
   });
 }
 
@@ -163,7 +228,7 @@ void CopyServer::tick() {
     return now - copy.used_at > kIdleMax || (copy.plan && copy.views.empty() && follows(peer, copy.plan->at.index));
   });
   for (auto& [peer, copy] : copies_)
-    if (!copy.fixed && now - copy.used_at > kViewMax) copy.views.clear();
+    if (!copy.fixed) std::erase_if(copy.views, [now](const auto& each) { return now - each.second.since > kViewMax; });
 }
 
 bool CopyServer::follows(base::NodeId peer, base::Index after) const {
@@ -173,8 +238,8 @@ bool CopyServer::follows(base::NodeId peer, base::Index after) const {
                      [&](const raft::PeerStatus& each) { return each.member.id == peer && each.match > after; });
 }
 
-std::optional<Catalogue> CopyServer::in_use() const {
-  std::optional<Catalogue> oldest;
+std::optional<CopyServer::Hold> CopyServer::in_use() const {
+  std::optional<Hold> oldest;
   for (const auto& [peer, copy] : copies_)
     if (copy.plan && (!oldest || copy.plan->at < oldest->at)) oldest = copy.plan;
   return oldest;

@@ -2,11 +2,13 @@
 // readers and writers. Loop lane.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "node/apply/databases.h"
 #include "node/cluster/members.h"
@@ -33,8 +35,14 @@ class CopyServer {
     copies_.erase(kBackup);
   }
   void tick();  // forgets copies that nobody goes on with, and whose node has the log after them
-  // The log must keep what comes after this entry, and the file of the shared state of that plan: somebody copies. Nothing: nobody does.
-  [[nodiscard]] std::optional<Catalogue> in_use() const;
+  // The log must keep what comes after the entry `at`, and that file of the shared state must stay.
+  struct Hold {
+    base::LogId at;
+    base::Index shared;
+  };
+  [[nodiscard]] std::optional<Hold> in_use() const;  // the oldest; nothing: nobody copies
+  // As the receivers report it.
+  [[nodiscard]] std::vector<CopyStatus> progress() const;
   // Whether a plan named a database that was dropped since. Nodes of older releases need a newer record then. Once.
   bool take_wish() { return std::exchange(wants_record_, false); }
   // Pages that were not given away, because their bytes are not those of their hashes. Once.
@@ -54,19 +62,30 @@ class CopyServer {
   struct Copy {
     std::uint64_t id = 0;
     bool fixed = false;
-    std::optional<Catalogue> plan;
+    std::optional<Hold> plan;
     std::map<base::DatabaseId, Held> views;
     base::Micros used_at = 0;
+    CopyStatus progress;
   };
   using Answer = std::function<void(base::Result<base::Bytes>)>;
+  struct Waiting {
+    base::NodeId peer;
+    CopyRequest request;
+    Answer answer;
+  };
 
+  void note_failure(base::NodeId peer, const base::Error& why);
   void plan(Copy& copy, const Answer& answer);
   void hashes(const CopyRequest& request, const View& view, const Answer& answer);
   void pages(const CopyRequest& request, const View& view, const Answer& answer);
   void shared(const CopyRequest& request, const Copy& copy, const Answer& answer);
-  // Calls `use` with a view of the database: the copy's own when the request wants a fixed state, else a fresh one every moment.
-  void with_view(base::NodeId peer, const CopyRequest& request, const Answer& answer,
-                 std::function<void(const View&)> use);
+  // Answers the waiting requests in order. It opens one view at a time, so that idle databases can close in between.
+  void serve_waiting();
+  void open_view(const Waiting& next);
+  void serve(const Waiting& next, const View& view);
+  void make_room_for_view();
+  // Null: the peer has gone, or has begun another round.
+  Copy* copy_of(const Waiting& waiting);
 
   // Whether the log has reached that node again.
   [[nodiscard]] bool follows(base::NodeId peer, base::Index after) const;
@@ -78,6 +97,9 @@ class CopyServer {
   const Members& members_;
   Databases& databases_;
   std::map<base::NodeId, Copy> copies_;  // one for each peer
+  std::deque<Waiting> waiting_;          // requests for hashes and pages
+  bool opening_ = false;                 // a view
+  base::Micros quiet_until_ = 0;         // after a failure was logged
   bool backup_wanted_ = false;
   bool wants_record_ = false;
   std::optional<Rotten> rotten_;

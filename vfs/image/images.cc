@@ -13,6 +13,7 @@
 #include "base/mutex.h"
 #include "pages/files.h"
 #include "vfs/image/open_files.h"
+#include "vfs/repair/received_file.h"
 
 namespace vfs {
 namespace {
@@ -166,6 +167,21 @@ class ImagesImpl final : public Images {
     return listed(
         Database::create(params_for(create.name, base::DatabaseId(id.index.value), create.page_size), id, create));
   }
+  base::Result<std::unique_ptr<pages::DatabaseImage>> place(const std::string& name, base::DatabaseId db,
+                                                            base::LogId at, const pages::PageFile& file) override {
+    HQL_TRY(pages::valid_database_name(name));
+    table_->sweep();
+    const DatabaseParams params = params_for(name, db, file.page_size);
+    const base::Status placed = place_file(params, at, file);
+    auto image = placed ? listed(Database::open(params, {})) : listed(placed.error());
+    // If this fails too, the next attempt quarantines the files.
+    if (!image) static_cast<void>(take_back_file(*params.env, params.dir + "/" + name, file.path));
+    return image;
+  }
+  base::Status reclaim(const std::vector<std::string>& keep, base::DatabaseId after,
+                       const std::string& folder) override {
+    return reclaim_files(*params_.env, params_.dir, keep, after, folder);
+  }
   base::Result<std::unique_ptr<pages::DatabaseImage>> open(const std::string& name, base::DatabaseId db,
                                                            std::uint32_t page_size,
                                                            const std::vector<pages::RedoCandidate>& candidates,
@@ -175,6 +191,12 @@ class ImagesImpl final : public Images {
   }
   base::Status set_aside(const std::string& name, const std::string& suffix) override {
     HQL_TRY(pages::valid_database_name(name));
+    bool has_files = false;
+    for (const char* const part : {"", ".sums", "-wal", "-shm", "-journal"}) {
+      HQL_ASSIGN(exists, params_.env->exists(params_.dir + "/" + name + part));
+      has_files = has_files || exists;
+    }
+    if (!has_files) return base::ok();  // saves a sync of the directory for each database of a snapshot
     HQL_TRY(pages::set_aside(*params_.env, params_.dir, name, suffix));
     return base::ok();
   }

@@ -10,8 +10,6 @@
 
 #include <algorithm>
 #include <cerrno>
-#include <chrono>
-#include <ctime>
 
 #include "base/check.h"
 #include "base/log.h"
@@ -19,6 +17,7 @@
 #include "pages/files.h"
 #include "vfs/image/database_impl.h"
 #include "vfs/image/open_files.h"
+#include "vfs/repair/file_stamp.h"
 
 namespace vfs {
 namespace {
@@ -253,32 +252,6 @@ base::Status DatabaseImpl::open_wal_state() {
 }
 
 // --- the file as it was closed -------------------------------------------------------------------------------------------------
-
-namespace {
-
-pages::FileStamp stamp_of(const std::string& path) {
-  struct stat info {};
-  if (::stat(path.c_str(), &info) != 0) return {};
-  const auto changed = std::chrono::seconds(info.st_ctim.tv_sec) + std::chrono::nanoseconds(info.st_ctim.tv_nsec);
-  return {info.st_ino, static_cast<std::uint64_t>(info.st_size), static_cast<std::uint64_t>(changed.count())};
-}
-
-// The kernel's clock for the times of files moves in steps of some milliseconds. Until the next step a write by somebody
-// else would not show. False: it does not move past that time, as on a file system with another clock.
-bool wait_past(std::uint64_t changed_ns) {
-  constexpr int kLooksMax = 20;
-  constexpr timespec kTry{0, 1'000'000};
-  for (int i = 0; i < kLooksMax; ++i) {
-    timespec now{};
-    ::clock_gettime(CLOCK_REALTIME_COARSE, &now);
-    const auto passed = std::chrono::seconds(now.tv_sec) + std::chrono::nanoseconds(now.tv_nsec);
-    if (static_cast<std::uint64_t>(passed.count()) > changed_ns) return true;
-    ::nanosleep(&kTry, nullptr);  // tidy: allow(sleep) no event tells that this clock has moved
-  }
-  return false;
-}
-
-}  // namespace
 
 // Everything is in the file, and the WAL was removed or is empty. The next start can rely on the page hashes.
 bool DatabaseImpl::record_closed(std::uint64_t size_min) {
