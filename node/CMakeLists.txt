@@ -13,7 +13,8 @@ hql_library(node
     forward/first_page.cc forward/forward.cc forward/statements.cc
     read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/read_lease.cc
     session/deferred_renewals.cc session/renewal_message.cc session/renewals.cc
-    snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_server.cc snapshot/page_spool.cc
+    snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_link.cc snapshot/copy_server.cc
+    snapshot/database_fetch.cc snapshot/page_spool.cc
     storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc
     storage/listed.cc storage/own_files.cc
     storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc

@@ -47,7 +47,7 @@ Rooms::Rooms(Site& site, Hub& hub, DataDir& dir, Meta known, const Outside& outs
       health(site, driver, databases, reads, statements),
       pending(site, peers, members, databases),
       lookups(site, hub, members, databases, reads, health, pending),
-      board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, health, pending,
+      board(site, driver, disk_room, bootstrap, peers, members, databases, statements, catchup, copies, health, pending,
             read_lease, *dir.opened.log) {}
 
 }  // namespace node

@@ -53,6 +53,8 @@ class ApplyQueue {
   // Makes a database what another node has, whether it is here or not, and durably: its files are made, changed, or set aside when they cannot be
   // opened. Those of another database of that name are dropped. It goes on with what comes after `state.at`. kFull, kIo, kDiverged.
   void install(const CatalogueRow& row, pages::Replacement state, std::function<void(base::Status)> done);
+  // Moves the files of databases that an earlier process has installed, and that the log does not know, into `folder`.
+  void reclaim(const std::string& folder, std::function<void(base::Status)> done);
   // The log begins anew after this catalogue: nothing of before is to be applied, and other databases are dropped. A database that the
   // snapshot has left out is stopped until the log drops it.
   void jump(const Catalogue& catalogue);
@@ -87,7 +89,7 @@ class ApplyQueue {
   [[nodiscard]] std::vector<ImageRow> images(base::DatabaseId after, std::size_t max) const;
   // Any thread: those that have stopped.
   [[nodiscard]] std::vector<ImageRow> stopped_images() const;
-  // Any thread: whether it has an image with its content. New files for a copy are empty until the copy is installed.
+  // Any thread: whether it has an image with its content.
   [[nodiscard]] bool is_filled(base::DatabaseId id) const;
   [[nodiscard]] std::size_t count() const;  // any thread
   void halt() { halted_ = true; }
@@ -117,11 +119,13 @@ class ApplyQueue {
     CatalogueRow row;
     pages::Replacement state;
     std::function<void(base::Status)> done;
+    std::uint64_t frame_bytes = 0;
   };
   using InstallingPtr = std::shared_ptr<Installing>;
   void make_way(const InstallingPtr& installing);
   void make_files(const InstallingPtr& installing);
   void take_state(const InstallingPtr& installing);
+  void end_install(const Installing& installing, base::LogId at, const base::Status& status);
   void resume(base::DatabaseId id, base::LogId at);
   void pump(base::DatabaseId id);
   // Of the databases of one name all but the youngest are dropped in the log, but not here yet. 0: none of that name.

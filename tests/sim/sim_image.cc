@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/checksum.h"
+#include "base/file_names.h"
 
 namespace sim {
 namespace {
@@ -142,6 +143,20 @@ Status SimImage::initialise(const pages::CreateDatabase& create, LogId id) {
   // Without an origin it is made for a copy of another node, ahead of the own log.
   if (create.origin.incarnation) show(id);
   return base::ok();
+}
+
+// The file's bytes are taken unchecked, as by a rename. Not show(): the own log may not have come so far.
+Status SimImage::place(LogId at, const pages::PageFile& file) {
+  HQL_ASSIGN(bytes, base::read_file(*parts_.env, file.path, kFileMax));
+  sums_ = file.sums;
+  base::Reader in(bytes);
+  for (PageNo page = 1; page <= sums_.page_count(); ++page) pages_[page] = base::copy_of(in.raw(page_size_));
+  CHECK(in.at_end());
+  HQL_ASSIGN(wal, parts_.env->open(parts_.dir + "/" + name_ + "-wal", base::OpenMode::kCreate));
+  wal_ = std::move(wal);
+  applied_ = at;
+  HQL_TRY(write_base());
+  return parts_.env->remove(file.path);
 }
 
 Status SimImage::recover(const std::vector<pages::RedoCandidate>& candidates, const pages::Adopt& adopt) {
@@ -568,6 +583,32 @@ Result<std::unique_ptr<pages::DatabaseImage>> SimImages::open(const std::string&
   auto image = std::make_unique<SimImage>(parts_, gate_, name, db, page_size);
   HQL_TRY(image->recover(candidates, adopt));
   return keep(name, std::move(image));
+}
+
+Result<std::unique_ptr<pages::DatabaseImage>> SimImages::place(const std::string& name, base::DatabaseId db, LogId at,
+                                                               const pages::PageFile& file) {
+  auto image = std::make_unique<SimImage>(parts_, gate_, name, db, file.page_size);
+  HQL_TRY(image->place(at, file));
+  return keep(name, std::move(image));
+}
+
+Status SimImages::reclaim(const std::vector<std::string>& keep, base::DatabaseId after, const std::string& folder) {
+  base::Env& env = *parts_.env;
+  HQL_ASSIGN(entries, env.list(parts_.dir));
+  HQL_TRY(env.make_dir(folder));
+  for (const std::string& entry : entries) {
+    const std::string name(base::without_suffix(entry, {".sums"}));
+    if (name == entry || std::binary_search(keep.begin(), keep.end(), name)) continue;
+    const std::string path = parts_.dir + "/" + entry;
+    HQL_ASSIGN(bytes, base::read_file(env, path, kFileMax));
+    const auto head = unframe(bytes, 0);
+    const std::uint64_t id = head ? base::load_u64(head->data()) : 0;
+    if (!head || id <= after.value) continue;
+    HQL_ASSIGN(spool, env.open(folder + "/" + std::to_string(id), base::OpenMode::kCreate));
+    HQL_TRY(spool->write(0, base::ByteView(bytes).subspan(8 + head->size())));
+    HQL_TRY(env.remove(path));
+  }
+  return env.sync_dir(parts_.dir);
 }
 
 Status SimImages::set_aside(const std::string& name, const std::string& suffix) {

@@ -130,6 +130,7 @@ class SimImage final : public pages::DatabaseImage {
   void check_invariants() const;
   base::Status write_base();
   base::Status initialise(const pages::CreateDatabase& create, base::LogId id);
+  base::Status place(base::LogId at, const pages::PageFile& file);
   base::Status recover(const std::vector<pages::RedoCandidate>& candidates, const pages::Adopt& adopt);
 
  private:
@@ -299,6 +300,10 @@ class SimImages final : public pages::ImageFactory {
                                                            std::uint32_t page_size,
                                                            const std::vector<pages::RedoCandidate>& candidates,
                                                            const pages::Adopt& adopt) override;
+  base::Result<std::unique_ptr<pages::DatabaseImage>> place(const std::string& name, base::DatabaseId db,
+                                                            base::LogId at, const pages::PageFile& file) override;
+  base::Status reclaim(const std::vector<std::string>& keep, base::DatabaseId after,
+                       const std::string& folder) override;
   base::Status set_aside(const std::string& name, const std::string& suffix) override;
   base::Result<base::LogId> recorded_base(const std::string& name) override;
   // CHECKs the write path of every image. Call it between two tasks.
