@@ -47,8 +47,9 @@ std::optional<base::Micros> DatabaseImpl::idle_since() {
   return files_.used_at();
 }
 
+// Databases close on the maintenance lane, so that lane must not wait for them.
 void DatabaseImpl::make_room() {
-  if (params_.open_files) params_.open_files->make_room();
+  if (params_.open_files && !params_.maintenance->is_current()) params_.open_files->make_room();
 }
 
 bool DatabaseImpl::will_rest() {
