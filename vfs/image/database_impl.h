@@ -242,7 +242,10 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Result<std::unique_ptr<Frames>> begin_frames(const base::Origin& origin);
   base::Status append(Frames& frames, const std::vector<pages::Patch>& patches);
   base::Status finish(Publication& publication);
-  base::Status apply(const pages::Replacement& state);
+  void replace_next(const PublicationPtr& publication);
+  base::Status append_replacement(Publication& publication);
+  base::Status add_frame(Frames& frames, pages::PageNo page);
+  base::Status commit_frames(Publication& publication, std::uint64_t digest, pages::PageNo size);
   void begin_publish(Parked parked) REQUIRES(mutex_);
   void post_publish(Parked parked) REQUIRES(mutex_);
   base::Result<WalIndexHeader> sound_header();

@@ -65,8 +65,7 @@ struct DatabaseImpl::Publication {
   explicit Publication(Parked what) : parked(std::move(what)) {}
 
   const Parked parked;
-  std::unique_ptr<Frames> frames;  // null: there is nothing to publish
-  pages::PageNo size_before = 0;
+  std::unique_ptr<Frames> frames;       // null: there is nothing to publish
   std::vector<base::SharedBytes> read;  // parts that `frames` lacks, the next one last
 };
 
@@ -108,7 +107,7 @@ void DatabaseImpl::publish_here(const PublicationPtr& publication) {
 void DatabaseImpl::run_publish(const PublicationPtr& publication) {
   const Parked& parked = publication->parked;
   if (const base::Status awake = wake(); !awake) return end_publish(parked, awake);
-  if (parked.state) return end_publish(parked, apply(*parked.state));
+  if (parked.state) return replace_next(publication);
   const base::Status begun = begin(*publication);
   if (!begun || !publication->frames) return end_publish(parked, begun);
   next_part(publication);
@@ -176,7 +175,6 @@ base::Status DatabaseImpl::begin(Publication& publication) {
     if (header.digest_before != sums_.digest())
       return diverged("the database's digest is " + base::hex16(sums_.digest()) + ", transaction " +
                       std::to_string(job.id.index.value) + " was made on " + base::hex16(header.digest_before));
-    publication.size_before = sums_.page_count();
   }
   if (header.page_size != params_.page_size)
     return diverged("a transaction has pages of " + std::to_string(header.page_size) + " bytes");
@@ -198,26 +196,28 @@ base::Result<std::unique_ptr<Frames>> DatabaseImpl::begin_frames(const base::Ori
       Frames{{wal_fd_, *index_, start, params_.page_size}, shown, base::Bytes(params_.page_size), origin});
 }
 
+// The page is in `frames.image`.
+base::Status DatabaseImpl::add_frame(Frames& frames, pages::PageNo page) {
+  frames.changed.emplace_back(page, pages::page_hash(page, frames.image));
+  HQL_TRY(frames.appender.add(page, frames.image));
+  frames.writeback.wrote(wal_writeback_fd_, frame_offset(frames.appender.last_frame(), params_.page_size),
+                         params_.page_size);
+  return base::ok();
+}
+
 base::Status DatabaseImpl::append(Frames& frames, const std::vector<pages::Patch>& patches) {
-  base::Bytes& image = frames.image;
   for (const pages::Patch& patch : patches) {
-    HQL_TRY(patch_page(patch, image));
-    frames.changed.emplace_back(patch.page, pages::page_hash(patch.page, image));
-    HQL_TRY(frames.appender.add(patch.page, image));
-    frames.writeback.wrote(wal_writeback_fd_, frame_offset(frames.appender.last_frame(), params_.page_size),
-                           image.size());
+    HQL_TRY(patch_page(patch, frames.image));
+    HQL_TRY(add_frame(frames, patch.page));
   }
   return base::ok();
 }
 
 base::Status DatabaseImpl::finish(Publication& publication) {
-  const pages::PublishJob& job = publication.parked.job;
-  const pages::TxHeader& header = job.header;
-  Frames& frames = *publication.frames;
-  WalAppender& appender = frames.appender;
-  ChangedPages& changed = frames.changed;
-  HQL_ASSIGN(tx, pages::decode_tx(base::view_of(job.payload)));
-  HQL_TRY(append(frames, tx.patches));
+  const pages::TxHeader& header = publication.parked.job.header;
+  ChangedPages& changed = publication.frames->changed;
+  HQL_ASSIGN(tx, pages::decode_tx(base::view_of(publication.parked.job.payload)));
+  HQL_TRY(append(*publication.frames, tx.patches));
   for (const auto& [page, hash] : changed)
     if (page > header.size_after)
       return diverged("page " + std::to_string(page) + " lies beyond the end that its transaction leaves");
@@ -225,68 +225,73 @@ base::Status DatabaseImpl::finish(Publication& publication) {
     return diverged("a transaction of " + std::to_string(header.patch_count) + " patches came with " +
                     std::to_string(changed.size()));
   if (header.part_count > 0) keep_last_of_each(changed);
+  return commit_frames(publication, header.digest_after, header.size_after);
+}
+
+// All frames are in the WAL before the commit mark makes them visible; a crash in between leaves the old state.
+base::Status DatabaseImpl::commit_frames(Publication& publication, std::uint64_t digest, pages::PageNo size) {
+  const Parked& parked = publication.parked;
+  Frames& frames = *publication.frames;
+  WalAppender& appender = frames.appender;
+  pages::PageNo size_before = 0;
   {
     const base::MutexLock lock(mutex_);
-    const std::uint64_t digest = digest_if(changed, header.size_after);
-    if (digest != header.digest_after)
-      return diverged("transaction " + std::to_string(job.id.index.value) + " gives digest " + base::hex16(digest) +
-                      " instead of " + base::hex16(header.digest_after));
+    size_before = sums_.page_count();
+    if (const std::uint64_t found = digest_if(frames.changed, size); found != digest)
+      return diverged((parked.state ? "the state of entry " : "transaction ") +
+                      std::to_string(parked.job.id.index.value) + " gives digest " + base::hex16(found) +
+                      " instead of " + base::hex16(digest));
   }
   // The database only became shorter. A commit mark needs a frame, so write page 1 again.
-  if (appender.frame_count() == 0 && header.size_after != publication.size_before) {
+  if (appender.frame_count() == 0 && size != size_before) {
     HQL_TRY(read_committed(frames.shown, 1, frames.image));
     HQL_TRY(appender.add(1, frames.image));
   }
   if (appender.frame_count() > 0) {
     HQL_TRY(wal_room_.reserve(wal_fd_, frame_offset(appender.last_frame() + 1, params_.page_size)));
-    HQL_TRY(appender.commit(header.size_after));
+    HQL_TRY(appender.commit(size));
   }
   const base::MutexLock lock(mutex_);
-  account(job.id, header.size_after, changed);
-  if (!publication.parked.own) published_ = job.id;
+  account(parked.job.id, size, frames.changed);
+  if (parked.state) {
+    if (state_ != pages::ImageState::kDropped) state_ = pages::ImageState::kOk;
+    state_reason_.clear();
+    only_rot_ = false;
+  } else if (!parked.own) {
+    published_ = parked.job.id;
+  }
   return base::ok();
 }
 
-// All frames are in the WAL before the commit mark makes them visible; a crash in between leaves the old state.
-base::Status DatabaseImpl::apply(const pages::Replacement& state) {
+// Each slice of a replacement is a task of its own: in between the lane serves other databases.
+void DatabaseImpl::replace_next(const PublicationPtr& publication) {
+  const Parked& parked = publication->parked;
+  if (const base::Status appended = append_replacement(*publication); !appended) return end_publish(parked, appended);
+  if (publication->frames->changed.size() == parked.state->pages.size())
+    return end_publish(parked, commit_frames(*publication, parked.state->digest, parked.state->size));
+  post(params_.apply, [this, publication] { replace_next(publication); });
+}
+
+base::Status DatabaseImpl::append_replacement(Publication& publication) {
+  constexpr std::size_t kSliceBytes = std::size_t{2} << 20;
   {
     const base::MutexLock lock(mutex_);
-    if (state_ == pages::ImageState::kDropped) return usable();
+    if (state_ == pages::ImageState::kDropped || stopping_) return usable();
     staged_.reset();
   }
-  HQL_ASSIGN(start, writable_header());
-  WalAppender appender(wal_fd_, *index_, start, params_.page_size);
-  base::Bytes image(params_.page_size);
-  ChangedPages changed;
-  Writeback writeback;
-  for (const pages::PageNo page : state.pages) {
-    HQL_TRY(state.read(page, image));
-    changed.emplace_back(page, pages::page_hash(page, image));
-    HQL_TRY(appender.add(page, image));
-    writeback.wrote(wal_writeback_fd_, frame_offset(appender.last_frame(), params_.page_size), image.size());
+  if (!publication.frames) {
+    HQL_ASSIGN(begun, begin_frames({}));
+    publication.frames = std::move(begun);
   }
-  pages::PageNo size_before = 0;
-  {
-    const base::MutexLock lock(mutex_);
-    size_before = sums_.page_count();
-    const std::uint64_t digest = digest_if(changed, state.size);
-    if (digest != state.digest)
-      return diverged("the state of entry " + std::to_string(state.at.index.value) + " gives digest " +
-                      base::hex16(digest) + " instead of " + base::hex16(state.digest));
+  const pages::Replacement& state = *publication.parked.state;
+  Frames& frames = *publication.frames;
+  frames.changed.reserve(state.pages.size());
+  for (std::size_t bytes = 0; bytes < kSliceBytes && frames.changed.size() < state.pages.size();
+       bytes += params_.page_size) {
+    const pages::PageNo page = state.pages[frames.changed.size()];
+    HQL_TRY(state.read(page, frames.image));
+    HQL_TRY(add_frame(frames, page));
   }
-  if (appender.frame_count() == 0 && state.size != size_before) {
-    HQL_TRY(read_committed(start, 1, image));
-    HQL_TRY(appender.add(1, image));
-  }
-  if (appender.frame_count() > 0) {
-    HQL_TRY(wal_room_.reserve(wal_fd_, frame_offset(appender.last_frame() + 1, params_.page_size)));
-    HQL_TRY(appender.commit(state.size));
-  }
-  const base::MutexLock lock(mutex_);
-  account(state.at, state.size, changed);
-  state_ = pages::ImageState::kOk;
-  state_reason_.clear();
-  only_rot_ = false;
   return base::ok();
 }
 
