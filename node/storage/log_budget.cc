@@ -24,8 +24,9 @@ constexpr std::uint64_t kSegmentsPerVolume = 32;
 
 // Costs, in bytes that are sent and written in the same time.
 constexpr std::uint64_t kEntryCost = 16 << 10;  // a replay publishes each transaction by itself
-constexpr std::uint64_t kPageWrites = 2;        // a snapshot writes each page to a spool file first
-constexpr std::uint64_t kDatabaseCost = kMiB;   // round trips and syncs
+constexpr std::uint64_t kPageWrites = 2;        // a snapshot writes each page to a spool file, and reads it back
+// Requests and syncs. An empty member does not count them: a replay would create each database, with more syncs.
+constexpr std::uint64_t kDatabaseCost = 64 << 10;
 constexpr std::uint64_t kSnapshotCost = 8 * kMiB;
 // A snapshot replaces the member's log, which could have served other members and backups.
 constexpr std::uint64_t kLostLogCost = 64 * kMiB;
@@ -83,13 +84,14 @@ bool LogBudget::followed() const {
 
 raft::SnapshotOffer LogBudget::snapshot_offer(const Catalogue& catalogue, std::uint64_t shared_bytes) const {
   std::uint64_t cost = kPageWrites * shared_bytes;
-  for (const CatalogueRow& row : catalogue.rows) cost += kDatabaseCost + kPageWrites * row.size * row.page_size;
+  for (const CatalogueRow& row : catalogue.rows) cost += kPageWrites * row.size * row.page_size;
   raft::SnapshotOffer offer;
   offer.at = catalogue.at.index;
   offer.to_empty = replay_costs(offer.at, cost + kSnapshotCost, 0) > Index{};
   // Any member may lead next, and then posts what the webhook's server lacks, however old.
   if (!site_.config.webhook_url.empty()) return offer;
   const bool streams = followed() || !databases_.ledger().shared()->topics().list().empty();
+  cost += kDatabaseCost * catalogue.rows.size();
   offer.to_logs_before = replay_costs(offer.at, cost + kLostLogCost, streams ? kStreamsReach : 0);
   return offer;
 }
