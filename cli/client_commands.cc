@@ -224,6 +224,17 @@ std::string age_of(const Json& time) {
   return " (" + std::to_string(seconds) + " s ago)";
 }
 
+// An older node tells no totals.
+void print_transfer(const Json& transfer) {
+  if (!transfer.contains("bytes_total")) return;
+  const auto count = [&transfer](const char* key) { return transfer.value(key, 0); };
+  const auto in_mib = [&transfer](const char* key) { return transfer.value(key, 0.0) / (1 << 20); };
+  std::printf("snapshot from node %s to node %s: %d of %d databases, %.1f of %.1f MiB, round %d, %d installed\n",
+              shown(transfer["from"]).c_str(), shown(transfer["to"]).c_str(), count("databases_done"),
+              count("databases_total"), in_mib("bytes_done"), in_mib("bytes_total"), count("round"),
+              count("databases_installed"));
+}
+
 void print_status(const Json& status) {
   std::printf("node %s: %s, %s, term %s, leader %s\n", shown(status["node_id"]).c_str(), shown(status["state"]).c_str(),
               shown(status["role"]).c_str(), shown(status["term"]).c_str(), shown(status["leader_id"]).c_str());
@@ -245,6 +256,8 @@ void print_status(const Json& status) {
   print_quorum(status);
   if (status.contains("read_lease")) std::printf("read lease: %s\n", shown(status["read_lease"]).c_str());
   print_held_format(status);
+  print_transfer(status.value("copying", Json()));
+  for (const Json& transfer : status.value("sending", Json::array())) print_transfer(transfer);
   if (const Json blocked = status.value("blocked", Json()); !blocked.is_null()) print_unending("blocked", blocked);
   for (const Json& runaway : status.value("runaways", Json::array())) print_unending("runaway", runaway);
   print_backup(status.value("backup", Json()));

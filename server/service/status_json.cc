@@ -102,6 +102,24 @@ Json row_of(const node::MemberStatus& member) {
 // A node that is alone has no other node to wait for, and programs wait for this field there too.
 bool is_redundant(const node::NodeStatus& status) { return status.complete && (status.survives > 0 || status.alone); }
 
+Json transfer_json(const node::CopyStatus& transfer) {
+  return {{"from", transfer.from.value},
+          {"to", transfer.to.value},
+          {"round", transfer.round},
+          {"databases_done", transfer.databases_done},
+          {"databases_installed", transfer.databases_installed},
+          {"databases_total", transfer.databases_total},
+          {"bytes_done", transfer.bytes_done},
+          {"bytes_total", transfer.bytes_total}};
+}
+
+Json copying_json(const node::CopyStatus& transfer) {
+  Json json = transfer_json(transfer);
+  json["database"] = transfer.database;
+  json["pages"] = transfer.pages_moved;
+  return json;
+}
+
 }  // namespace
 
 std::string status_json(const Service& service) {
@@ -154,7 +172,8 @@ std::string status_json(const Service& service) {
       {"complete", status.complete},
       {"redundant", is_redundant(status)},
       {"alone", status.alone},
-      {"copying", nullptr},
+      {"copying", status.copying ? copying_json(*status.copying) : Json(nullptr)},
+      {"sending", Json::array()},
       {"backup", nullptr},
       {"database_count", status.database_count},
       {"blocked", nullptr},
@@ -162,11 +181,7 @@ std::string status_json(const Service& service) {
       {"kv", nullptr},
       {"databases", Json::array()},
   };
-  if (status.copying)
-    json["copying"] = {{"from", status.copying->from.value},
-                       {"database", status.copying->database},
-                       {"round", status.copying->round},
-                       {"pages", status.copying->pages_moved}};
+  for (const auto& transfer : status.sending) json["sending"].push_back(transfer_json(transfer));
   json["backup"] = base::read_json_or_discard(service.backups.status());
   if (const auto store = service.node.key_values().status()) json["kv"] = json_of(*store);
   add_unending(json, status.blocked, service.watch);
