@@ -5,6 +5,7 @@ import {BackupButton} from './backup.js';
 import {confirm} from './dialogs.js';
 import {bytes, count, duration, h, plural, say} from './dom.js';
 import {Drawing} from './drawing.js';
+import {snapshot_error, Snapshots} from './snapshots.js';
 import {blocked_writers, look, may, state} from './state.js';
 
 const SOON = 100; // ms
@@ -33,7 +34,13 @@ function verdict(status) {
     return {
       mood: 'warn',
       title: 'Waiting for the other nodes',
-      text: `Missing: ${status.missing.join(', ')}. The cluster forms when all have started.`,
+      text: snapshot_error(status) || `Missing: ${status.missing.join(', ')}. The cluster forms when all have started.`,
+    };
+  if (status.state === 'copying')
+    return {
+      mood: 'warn',
+      title: `Node ${status.node_id} is receiving a snapshot`,
+      text: status.last_error || 'It serves clients when it has caught up. A restart keeps what it has received.',
     };
   if (reachable < needed)
     return {
@@ -77,6 +84,7 @@ function node_of(status, member) {
   }
   if (member.id === status.leader_id) return {...node, kind: 'leader', role: 'leader', note: '', lag: 0};
   if (here && status.role === 'candidate') node.role = 'candidate';
+  if (status.sending.some(({to}) => to === member.id)) return {...node, note: 'receives a snapshot'};
   const known = status.leader_id && lag !== undefined;
   // Entries that are on their way are no lag.
   node.note = !known ? '' : lag === 0 || (member.lag_ms ?? SOON) < SOON ? 'up to date' : `${plural(lag, 'entry', 'entries')} behind`;
@@ -199,6 +207,7 @@ export class ClusterView {
     this.verdict = h('div', {class: 'verdict', role: 'status'}, this.headline, this.sentence);
     this.alarm = h('p', {class: 'error wide backup-alarm', role: 'alert', hidden: true});
     this.warnings = h('div', {class: 'warnings stack wide', role: 'status', hidden: true});
+    this.snapshots = new Snapshots();
     this.backup = new BackupButton();
     this.facts = h('dl', {class: 'facts'});
     this.rows = h('tbody');
@@ -211,6 +220,7 @@ export class ClusterView {
       this.verdict,
       this.alarm,
       this.warnings,
+      this.snapshots.element,
       h('section', {class: 'card picture', 'aria-label': 'Picture'}, this.drawing.element),
       h('section', {class: 'card', 'aria-label': 'Numbers'}, this.facts, this.backup.element),
       h(
@@ -251,6 +261,7 @@ export class ClusterView {
     this.alarm.hidden = !status.backup?.error;
     say(this.alarm, `Backup alarm: ${status.backup?.error}`);
     this.show_warnings(status);
+    this.snapshots.update(status);
     this.backup.update();
     const nodes = status.members.map((member) => node_of(status, member)).sort((a, b) => a.id - b.id);
     this.drawing.update({
