@@ -7,6 +7,7 @@
 #include "node/cluster/hello.h"
 #include "node/read/lease_message.h"
 #include "node/session/renewal_message.h"
+#include "node/snapshot/copy.h"
 #include "node/storage/listed.h"
 #include "node/storage/meta.h"
 #include "node/write/lease_frames.h"
@@ -41,6 +42,23 @@ void check_meta(ByteView bytes) {
   FUZZ_CANARY(meta->catalogue.rows.size() == 1 && meta->catalogue.rows[0].page_size != 4096);
 }
 
+void check_snapshot(const node::Frame& frame) {
+  const auto encode = [](const auto& it) { return node::encode(it); };
+  const auto same = [](const auto& a, const auto& b) { return node::encode(a) == node::encode(b); };
+  if (frame.kind == node::FrameKind::kCopy) {
+    const auto request = fuzz::check_exact(frame.body, node::decode_copy_request, encode);
+    if (request && request->pages.size() <= 8) {
+      const node::CopyStatus progress = node::reported_in(*request);
+      FUZZ_REQUIRE(progress.round == 0 || node::report_of(progress).pages == request->pages);
+    }
+  }
+  if (frame.kind != node::FrameKind::kCopyReply) return;
+  const auto reply = fuzz::check_stable(frame.body, node::decode_copy_reply, encode, same);
+  if (!reply || !reply->body) return;
+  static_cast<void>(fuzz::check_exact(*reply->body, node::decode_copy_hashes, encode));
+  static_cast<void>(fuzz::check_stable(*reply->body, node::decode_copy_plan, encode, same));
+}
+
 void check_frame(ByteView bytes) {
   const auto frame = node::parse_frame(bytes);
   if (!frame) return FUZZ_REQUIRE(frame.error().code == base::Code::kProtocol);
@@ -62,6 +80,7 @@ void check_frame(ByteView bytes) {
                                            [](const node::RenewalMessage& it) { return node::encode(it); });
     FUZZ_REQUIRE(message || message.error().code == base::Code::kProtocol);
   }
+  check_snapshot(*frame);
   if (frame->kind != node::FrameKind::kAnnouncement) return;
   FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
   FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kNewest);
