@@ -151,6 +151,62 @@ TEST_F(ShortLogs, WritersGoOnWhileOneCopies) {
   check();
 }
 
+// A wiped node that has some pages in a spool.
+struct Joining : ShortLogsCluster {
+  Joining() {
+    cluster.write(cluster.leader(), 10 * kSecond, {.database = sim::kSideDatabase});
+    forget(cluster.node(leader)->status().commit_index);
+    cluster.stop(id, Cluster::Stop::kWipe);
+    cluster.start(id);
+    EXPECT_TRUE(cluster.run_until([&] { return has_spools(); }, 60 * kSecond)) << cluster.dump();
+  }
+  bool has_spools() {
+    const sim::SimDisk::Copy files = cluster.disk(id).copy();
+    return std::any_of(files.begin(), files.end(),
+                       [](const auto& file) { return file.first.starts_with("/data/db/@snapshot/"); });
+  }
+  bool has_failed() {
+    const auto events = cluster.node(id)->events(0);
+    return std::any_of(events.begin(), events.end(),
+                       [](const node::Event& event) { return event.text.starts_with("snapshot transfer failed"); });
+  }
+  const NodeId leader = cluster.leader();
+  const NodeId id = leader == kThree ? kTwo : kThree;
+};
+
+TEST(SnapshotInstall, CrashAtAnyDiskOperation_NewNodeJoinsAndNoSpoolStays) {
+  const std::uint64_t step = test_support::scale_percent() < 100 ? 3 : 1;
+  for (std::uint64_t operation = 1;; operation += step) {
+    SCOPED_TRACE("operation " + std::to_string(operation));
+    Joining run;
+    Cluster& cluster = run.cluster;
+    cluster.disk(run.id).crash_at(operation);
+    ASSERT_TRUE(cluster.run_until([&] { return !cluster.up(run.id) || run.copied(run.id); }, 60 * kSecond));
+    if (cluster.up(run.id)) break;
+    cluster.start(run.id);
+    ASSERT_NO_FATAL_FAILURE(run.check());
+    cluster.run_for(12 * kSecond);
+    EXPECT_FALSE(run.has_spools());
+  }
+}
+
+TEST(SnapshotTransfer, SenderSilentForAWhile_IsWaitedFor) {
+  Joining run;
+  run.cluster.network().clog(run.leader, run.id, 20 * kSecond);
+  run.check();
+  EXPECT_FALSE(run.has_failed());
+}
+
+TEST(SnapshotTransfer, SenderSilentForLong_IsReportedUntilATransferSucceeds) {
+  Joining run;
+  run.cluster.network().clog(run.leader, run.id, 60 * kSecond);
+  run.cluster.run_for(55 * kSecond);
+  EXPECT_TRUE(run.cluster.node(run.id)->status().last_error.ends_with("does not answer")) << run.cluster.dump();
+  EXPECT_TRUE(run.has_spools());
+  run.check();
+  EXPECT_EQ(run.cluster.node(run.id)->status().last_error, "");
+}
+
 // A former leader whose log ends in `tail` entries that nobody else has. It needs a snapshot, and crashes while it installs one.
 struct FormerLeader : ShortLogsCluster {
   explicit FormerLeader(int tail) {

@@ -151,7 +151,8 @@ def snapshot_that_fails(workspace):
     ask(leader, "SELECT hql_snapshot()")
     shutil.rmtree(node.data_dir)
     os.mkdir(node.data_dir, 0o700)
-    with open(os.path.join(node.data_dir, "copy"), "w", encoding="ascii"):
+    os.mkdir(os.path.join(node.data_dir, "db"), 0o700)
+    with open(node.file("@snapshot"), "w", encoding="ascii"):
         pass
     node.start()
     wait_caught_up(cluster)
