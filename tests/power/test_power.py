@@ -19,6 +19,7 @@ from harness import BUILD, Cluster, host_environment, named, new_seed, prepared,
 from harness.hosts import Python, Refused, skip  # noqa: E402
 from harness.own_namespaces import own_namespaces  # noqa: E402
 from harness.small_disk import skip_without_mount  # noqa: E402
+from harness.steady_writer import SHORT_LOGS, floor_of  # noqa: E402
 
 CUTS = scaled(8, 40, 40)
 GROUP_CUTS = scaled(1, 10, 10)
@@ -287,6 +288,47 @@ def one_of_three(workspace):
             node.power_off()
 
 
+def snapshot_receiver(workspace):
+    """Cuts at ever later moments of a snapshot with new databases, until it is installed."""
+    cluster, chance = Cluster(workspace, 3, SHORT_LOGS), draw("snapshot_receiver")
+    server = cluster.servers[2]
+    node = Node(workspace.path, chance, server)
+    names = [f"t{number}.db" for number in range(8)]
+    try:
+        for other in cluster.servers[:2]:
+            other.start()
+        node.power_on()
+        cluster.wait_healthy()
+        node.disk.cut()
+        node.power_off()
+        leader = cluster.leader()
+        end = leader.status()["commit_index"]
+        for name in names:
+            leader.execute(f"CREATE TABLE t AS SELECT randomblob({5_000_000 if name == names[1] else 300_000})", db=name)
+        wait_until(lambda: floor_of(leader) > end, "log compaction")
+        leader.execute("SELECT hql_snapshot()")
+        writes = 0
+        while "snapshot installed" not in server.tail():
+            node.power_on()
+            wait_until(lambda: server.status()["state"] in ("copying", "healthy"), "the transfer")
+            if floor_of(server) > end:
+                node.disk.cut()
+                node.power_off()
+                break
+            writes += chance.randrange(1, 12)
+            node.disk.cut(writes)
+            print(f"cut after {writes}: {node.power_off()}", flush=True)
+        node.power_on()
+        cluster.wait_healthy()
+        for name in names:
+            cluster.wait_equal(name)
+            assert read_plain(server.file(name), "PRAGMA integrity_check") == ["ok"]
+        assert not [name for name in os.listdir(server.file("")) if "set-aside" in name]
+    finally:
+        node.power_off()
+        cluster.kill()
+
+
 def group_commit(workspace, pipeline):
     """All three at once, under concurrent plain SQL of threads and attached processes."""
     seed, pipeline = new_seed(), os.environ.get("HQL_PIPELINE", pipeline)
@@ -353,4 +395,5 @@ def on_disks(*listed):
 
 SCENES = scenes(*on_disks(embedded_node),
                 slow=on_disks(three_nodes_at_once, large_transactions, one_of_three, node_that_does_not_sync),
+                soak=on_disks(snapshot_receiver),
                 outside=on_disks(group_commit_safe, group_commit_full))
