@@ -26,6 +26,8 @@ constexpr base::Micros kRetry = 200 * base::kMillisecond;  // after a full disk 
 constexpr std::uint64_t kFrameHeader = 24;
 constexpr base::Micros kLookEach = 50;  // per database, so that a look at all of them takes 1 % of the lane at most
 constexpr std::size_t kSetAsideMax = 1'000'000;  // items of a stopped database: the newest count
+// A database with a backlog cannot close its files. So a replay opens only this many at a time.
+constexpr std::size_t kOpenedForBacklogMax = 8;
 
 std::size_t size_of(const base::SharedBytes& payload) { return payload ? payload->size() : 0; }
 
@@ -229,6 +231,7 @@ void ApplyQueue::pump(DatabaseId id) {
   if (item.effect == Effect::kPublish && database.frame_bytes >= frame_bytes_max_ &&
       database.items.size() >= kBacklogMin)
     return frames_reached_(id);
+  if (item.effect != Effect::kDrop && !may_open_files(id, database)) return;
   database.busy = true;
   switch (item.effect) {
     // Files come and go durably, and new ones record their creation as base: the log must not forget it afterwards (R8).
@@ -250,6 +253,26 @@ void ApplyQueue::pump(DatabaseId id) {
       break;
   }
   if (payload_ready(id, item)) publish(id, item);
+}
+
+bool ApplyQueue::may_open_files(DatabaseId id, const Database& database) {
+  if (opened_for_.contains(id) || (database.image && !database.image->resting())) return true;
+  if (opened_for_.size() < kOpenedForBacklogMax) {
+    opened_for_[id] = database.items.back().id.index;
+    return true;
+  }
+  to_open_.emplace(database.items.front().id.index, id);
+  return false;
+}
+
+void ApplyQueue::open_next() {
+  std::erase_if(opened_for_, [this](const auto& each) {
+    const auto found = databases_.find(each.first);
+    return found == databases_.end() || found->second.stopped || found->second.items.empty() ||
+           found->second.items.front().id.index > each.second;
+  });
+  while (opened_for_.size() < kOpenedForBacklogMax && !to_open_.empty())
+    pump(to_open_.extract(to_open_.begin()).value().second);
 }
 
 DatabaseId ApplyQueue::oldest_named(const std::string& name) const {
@@ -419,6 +442,7 @@ void ApplyQueue::done(DatabaseId id, const Status& status) {
     next = oldest_named(name);  // its creation waits
   }
   hooks_.progressed();
+  open_next();
   pump(next);
 }
 
@@ -444,6 +468,7 @@ void ApplyQueue::stop(DatabaseId id, const base::Error& why) {
   show(id);
   hooks_.stopped(database.name, why);
   hooks_.progressed();
+  open_next();
   pump(id);
 }
 
@@ -480,11 +505,14 @@ void ApplyQueue::resume(DatabaseId id, base::LogId at) {
   if (was_stopped)
     for (const Item& item : database.items) outstanding_.insert(item.id.index);
   show(id);
+  open_next();
   pump(id);
 }
 
 void ApplyQueue::jump(const Catalogue& catalogue) {
   outstanding_.clear();
+  opened_for_.clear();
+  to_open_.clear();
   kept_bytes_ = 0;
   decided_ = catalogue.at.index;
   std::set<DatabaseId> named;

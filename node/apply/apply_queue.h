@@ -9,6 +9,7 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/env.h"
@@ -128,6 +129,9 @@ class ApplyQueue {
   void end_install(const Installing& installing, base::LogId at, const base::Status& status);
   void resume(base::DatabaseId id, base::LogId at);
   void pump(base::DatabaseId id);
+  // Whether the database is open, or may open its files now. Otherwise open_next() pumps it later.
+  bool may_open_files(base::DatabaseId id, const Database& database);
+  void open_next();
   // Of the databases of one name all but the youngest are dropped in the log, but not here yet. 0: none of that name.
   [[nodiscard]] base::DatabaseId oldest_named(const std::string& name) const;
   void create(base::DatabaseId id, Item& item);
@@ -153,6 +157,8 @@ class ApplyQueue {
   pages::ImageFactory& factory_;
   Hooks hooks_;
   std::map<base::DatabaseId, Database> databases_;
+  std::map<base::DatabaseId, base::Index> opened_for_;          // the backlog that each was opened for ends there
+  std::set<std::pair<base::Index, base::DatabaseId>> to_open_;  // by their first items
   std::set<base::Index> outstanding_;
   base::Index decided_;
   std::size_t kept_bytes_ = 0;
