@@ -150,6 +150,23 @@ def many_databases_with_few_descriptors(workspace):
         assert "snapshot" not in leader.status()["last_error"] + node.status()["last_error"]
 
 
+def replay_of_many_databases_with_few_descriptors(workspace):
+    """As after a snapshot under writes: each database has a backlog, and they cannot all be open."""
+    count = scaled(50, 300, 1000)
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    try:
+        leader, node = cluster.leader(), cluster.followers()[0]
+        node.kill()
+        make_tenants(leader, count)
+        node.start(wait_ready=False, before=("prlimit", "--nofile=300:300"))
+        cluster.wait_equal("t49.db")
+        end = leader.status()["commit_index"]
+        wait_until(lambda: node.status()["applied_index"] >= end, "the replay")
+        assert not pages_came(node) and "too many open files" not in node.tail(1000).lower()
+    finally:
+        cluster.kill()
+
+
 def old_copy_that_differs_everywhere(workspace):
     """The pages go through the -wal, in several slices. A checkpoint follows although nobody writes."""
     with one_node_away(workspace) as (cluster, _, leader, node):
@@ -169,4 +186,4 @@ def old_copy_that_differs_everywhere(workspace):
 
 
 SCENES = scenes(slow=(resumes_from_another_sender, failed_installation_is_shown_and_resumes, many_databases_with_few_descriptors,
-                      old_copy_that_differs_everywhere))
+                      replay_of_many_databases_with_few_descriptors, old_copy_that_differs_everywhere))
