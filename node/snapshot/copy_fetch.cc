@@ -141,6 +141,7 @@ void CopyFetch::count_done(const CatalogueRow& row) {
 
 void CopyFetch::next_batch() {
   if (left_.empty()) return round_done();
+  if (link_.sender_is_old()) batch_max_ = 1;  // it stalls when it opens many idle databases at once
   std::vector<Turn> turns;
   for (std::uint64_t bytes = 0; !left_.empty() && turns.size() < batch_max_; left_.pop_front()) {
     bytes += database_bytes(plan_.catalogue.rows[left_.front().row]);

@@ -18,6 +18,7 @@ void CopyLink::begin_round(base::NodeId source, CopyRound round) {
   round_ = round;
   copy_ = site_.parts.env->random();
   silent_reports_ = 0;
+  send(report_of(reported_));
 }
 
 void CopyLink::send(CopyRequest request) {
@@ -38,7 +39,13 @@ void CopyLink::ask(CopyRequest request, OnReply on_reply) {
   asked_[last_number_] = {std::move(request), std::move(on_reply)};
 }
 
+// An old sender may forget a plan that has no view. A report counts as one there.
 void CopyLink::release() {
+  end_views();
+  if (sender_is_old_) send(report_of(reported_));
+}
+
+void CopyLink::end_views() {
   asked_.clear();
   CopyRequest end;
   end.kind = CopyRequest::Kind::kEnd;
@@ -47,8 +54,9 @@ void CopyLink::release() {
 
 void CopyLink::close() {
   if (!source_) return;
-  send(report_of({}));
-  release();
+  reported_ = {};
+  send(report_of(reported_));
+  end_views();
   source_ = {};
 }
 
@@ -64,8 +72,10 @@ void CopyLink::on_reply(const Peer& from, const Frame& frame) {
                                      site_.node_name(source_) + " answers: " + reply->body.error().message);
     return asked.mapped().on_reply(std::move(reply->body));
   }
+  if (reply->number != 0) return;
+  sender_is_old_ = !reply->body;
   const base::Micros waited = site_.now() - waiting_since_;
-  if (reply->number != 0 || waited < repeat_after_) return;
+  if (waited < repeat_after_) return;
   repeat_after_ = 2 * waited;
   for (const auto& [number, asked] : asked_) send(asked.request);
 }
@@ -73,7 +83,8 @@ void CopyLink::on_reply(const Peer& from, const Frame& frame) {
 base::Status CopyLink::tick(const CopyStatus& progress) {
   if (!source_ || site_.now() < report_at_) return base::ok();
   report_at_ = site_.now() + kReportEvery;
-  send(report_of(progress));
+  reported_ = progress;
+  send(report_of(reported_));
   const bool is_silent = ++silent_reports_ > kSilentReportsMax || !peers_.connected(source_);
   if (asked_.empty() || (!is_silent && site_.now() - waiting_since_ < kReplyWaitMax)) return base::ok();
   return base::make_error(base::Code::kTimeout, site_.node_name(source_) + " does not answer");

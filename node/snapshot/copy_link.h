@@ -30,6 +30,8 @@ class CopyLink {
   void on_reply(const Peer& from, const Frame& frame);
   // kTimeout: the sender does not answer.
   base::Status tick(const CopyStatus& progress);
+  // Senders up to release 0.4 answer a report with an error. Known when the plan has come.
+  [[nodiscard]] bool sender_is_old() const { return sender_is_old_; }
 
  private:
   struct Asked {
@@ -37,6 +39,7 @@ class CopyLink {
     OnReply on_reply;
   };
   void send(CopyRequest request);
+  void end_views();
   void restart_timers();
 
   Site& site_;
@@ -48,6 +51,8 @@ class CopyLink {
   std::uint64_t last_number_ = 0;
   base::Micros waiting_since_ = 0;  // the last reply, or the request that came after all replies
   base::Micros repeat_after_ = 0;   // from `waiting_since_`
+  CopyStatus reported_;
+  bool sender_is_old_ = false;
   base::Micros report_at_ = 0;
   int silent_reports_ = 0;  // sent since the sender was last heard
 };

@@ -225,17 +225,20 @@ void CopyServer::tick() {
   std::erase_if(copies_, [&](const auto& each) {
     const auto& [peer, copy] = each;
     if (peer == kBackup) return false;  // it tells when it ends, and may hash a large file meanwhile
-    return now - copy.used_at > kIdleMax || (copy.plan && copy.views.empty() && follows(peer, copy.plan->at.index));
+    return now - copy.used_at > kIdleMax ||
+           (copy.plan && copy.views.empty() && !opening_ && follows(peer, copy.plan->at.index));
   });
   for (auto& [peer, copy] : copies_)
     if (!copy.fixed) std::erase_if(copy.views, [now](const auto& each) { return now - each.second.since > kViewMax; });
 }
 
+// The configuration may still have an earlier incarnation of that node, which had the log.
 bool CopyServer::follows(base::NodeId peer, base::Index after) const {
   if (!driver_.has_core()) return false;
   const raft::Status status = driver_.core().status();
-  return std::any_of(status.peers.begin(), status.peers.end(),
-                     [&](const raft::PeerStatus& each) { return each.member.id == peer && each.match > after; });
+  return std::any_of(status.peers.begin(), status.peers.end(), [&](const raft::PeerStatus& each) {
+    return each.member.id == peer && peers_.reachable(each.member) && each.match > after;
+  });
 }
 
 std::optional<CopyServer::Hold> CopyServer::in_use() const {

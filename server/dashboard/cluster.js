@@ -73,6 +73,15 @@ function verdict(status) {
   };
 }
 
+// A new node learns the members from its snapshot. Until then it knows only the sender and itself.
+function members_of({members, copying}) {
+  if (members.length > 0 || !copying) return members;
+  return [
+    {id: copying.from, role: 'voter', reachable: true},
+    {id: copying.to, role: 'learner', reachable: true},
+  ];
+}
+
 function node_of(status, member) {
   const here = member.id === status.node_id;
   const lag = member.lag_entries ?? undefined;
@@ -84,7 +93,7 @@ function node_of(status, member) {
   }
   if (member.id === status.leader_id) return {...node, kind: 'leader', role: 'leader', note: '', lag: 0};
   if (here && status.role === 'candidate') node.role = 'candidate';
-  if (status.sending.some(({to}) => to === member.id)) return {...node, note: 'receives a snapshot'};
+  if ([status.copying, ...status.sending].some((transfer) => transfer?.to === member.id)) return {...node, note: 'receives a snapshot'};
   const known = status.leader_id && lag !== undefined;
   // Entries that are on their way are no lag.
   node.note = !known ? '' : lag === 0 || (member.lag_ms ?? SOON) < SOON ? 'up to date' : `${plural(lag, 'entry', 'entries')} behind`;
@@ -263,7 +272,7 @@ export class ClusterView {
     this.show_warnings(status);
     this.snapshots.update(status);
     this.backup.update();
-    const nodes = status.members.map((member) => node_of(status, member)).sort((a, b) => a.id - b.id);
+    const nodes = members_of(status).map((member) => node_of(status, member)).sort((a, b) => a.id - b.id);
     this.drawing.update({
       nodes,
       title: nodes.some(({kind}) => kind === 'leader') ? `term ${count(status.term)}` : state.silent_since ? '' : 'no leader',
@@ -318,7 +327,7 @@ export class ClusterView {
       this.lines.get(node.id).update(
         status,
         node,
-        status.members.find(({id}) => id === node.id),
+        members_of(status).find(({id}) => id === node.id),
       );
   }
 

@@ -59,9 +59,9 @@ def forget_log(cluster):
         leader.execute("UPDATE filler SET v = randomblob(300000)", db="filler.db")
 
 
-def make_tenants(server, count):
+def in_tenants(server, count, sql="CREATE TABLE t AS SELECT {} AS v"):
     options = [json.dumps({"db": f"t{number}.db", "timeout_ms": 60000}) for number in range(count)]
-    ask(server, ";\n".join(f"SELECT hql_execute_opts('{each}', 'CREATE TABLE t AS SELECT {number} AS v')" for number, each in enumerate(options)))
+    ask(server, ";\n".join(f"SELECT hql_execute_opts('{each}', '{sql.format(number)}')" for number, each in enumerate(options)))
 
 
 def spools(server):
@@ -103,7 +103,7 @@ def failed_installation_is_shown_and_resumes(workspace):
     """A link that leads nowhere is in the way of the shared state, which is saved after all databases are in place."""
     with one_node_away(workspace) as (cluster, _, leader, node):
         grow(leader, SIZE // 2)
-        make_tenants(leader, 2)
+        in_tenants(leader, 2)
         forget_log(cluster)
         shutil.rmtree(node.data_dir + "/shared", ignore_errors=True)
         os.symlink("missing", node.data_dir + "/shared")
@@ -127,7 +127,7 @@ def many_databases_with_few_descriptors(workspace):
         for server in cluster.servers:
             if server.alive():
                 resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, (limit, limit))
-        make_tenants(leader, count)
+        in_tenants(leader, count)
         forget_log(cluster)
         links.farther_s[node.node_id] = 0.25  # so that the transfer can be watched
         node.start(wait_ready=False, before=("prlimit", f"--nofile={limit}:{limit}"))
@@ -152,17 +152,22 @@ def many_databases_with_few_descriptors(workspace):
 
 def replay_of_many_databases_with_few_descriptors(workspace):
     """As after a snapshot under writes: each database has a backlog, and they cannot all be open."""
-    count = scaled(50, 300, 1000)
+    count = scaled(60, 300, 1000)
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     try:
         leader, node = cluster.leader(), cluster.followers()[0]
         node.kill()
-        make_tenants(leader, count)
-        node.start(wait_ready=False, before=("prlimit", "--nofile=300:300"))
-        cluster.wait_equal("t49.db")
-        end = leader.status()["commit_index"]
-        wait_until(lambda: node.status()["applied_index"] >= end, "the replay")
-        assert not pages_came(node) and "too many open files" not in node.tail(1000).lower()
+        in_tenants(leader, count)
+        for _ in range(3):
+            in_tenants(leader, count, "INSERT INTO t VALUES ({})")
+        end, used = leader.status()["commit_index"], []
+        node.start(wait_ready=False, before=("prlimit", "--nofile=400:400"))
+
+        def replayed():
+            used.append(len(os.listdir(f"/proc/{node.process.pid}/fd")))
+            return used[-1] >= 350 or (node.status() or {}).get("applied_index", 0) >= end
+        wait_until(replayed, "the replay")
+        assert max(used) < 350 and not pages_came(node), max(used)
     finally:
         cluster.kill()
 
