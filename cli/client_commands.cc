@@ -255,6 +255,7 @@ void print_status(const Json& status) {
     std::printf("Raft: %s\n", error.c_str());
   print_quorum(status);
   if (status.contains("read_lease")) std::printf("read lease: %s\n", shown(status["read_lease"]).c_str());
+  if (const std::string why = status.value("read_lease_reason", ""); !why.empty()) std::printf("%s\n", why.c_str());
   print_held_format(status);
   print_transfer(status.value("copying", Json()));
   for (const Json& transfer : status.value("sending", Json::array())) print_transfer(transfer);

@@ -11,7 +11,7 @@ hql_library(node
     config/config_doubts.cc config/hiqlite_keys.cc
     forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/execution_activity.cc
     forward/first_page.cc forward/forward.cc forward/statements.cc
-    read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/read_lease.cc
+    read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/lease_time.cc read/read_lease.cc
     session/deferred_renewals.cc session/renewal_message.cc session/renewals.cc
     snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_link.cc snapshot/copy_server.cc
     snapshot/database_fetch.cc snapshot/page_spool.cc

@@ -126,7 +126,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
 
 Driver::Hooks NodeImpl::driver_hooks() {
   Driver::Hooks hooks;
-  hooks.send = [this](const raft::Message& message) { rooms_->peers.send(message); };
+  hooks.send = [this](const raft::Message& message) { rooms_->lease_time.send(message); };
   hooks.flush = [this] {
     if (transport_ != nullptr) transport_->flush();
   };
@@ -208,6 +208,7 @@ void NodeImpl::tick() {
   if (!site_.life.stopping()) {
     try_lead();
     check_members();
+    rooms_->lease_time.tick();
     rooms_->members.check_contradicted();
     rooms_->stuck_writers.tick();
     rooms_->copies.tick();
@@ -293,6 +294,7 @@ void NodeImpl::on_committed(const base::Entry& entry) {
 void NodeImpl::role_changed() {
   if (!rooms_->driver.has_core() || site_.life.over()) return;
   rooms_->leadership.changed();
+  rooms_->lease_time.update();
   rooms_->read_lease.role_changed();
   try_lead();
   rooms_->lease_exchange.leader_changed();

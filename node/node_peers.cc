@@ -30,6 +30,7 @@ Status NodeImpl::on_up(const base::PeerInfo& peer) {
   }
   const Member member{peer.id, peer.incarnation};
   rooms_->peers.add(member, *hello);
+  rooms_->lease_time.heard(peer.id, std::nullopt);
   vitals_.peer_up(peer.id);
   rooms_->pending.update();
   rooms_->peers.announce();
@@ -105,6 +106,7 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
   if (!frame) return rooms_->peers.reject(from, frame.error().message);
   if (frame->kind == FrameKind::kAnnouncement) {
     rooms_->pending.heard(from, announced_source(*frame));
+    rooms_->lease_time.heard(from, announced_lease_times(*frame));
     rooms_->formats.on_announcement(peer, *frame);
     return rooms_->lease_exchange.leader_changed();  // the leader may wait for claims
   }
@@ -186,6 +188,7 @@ void NodeImpl::on_raft(const Peer& from, const Frame& frame) {
   rooms_->peers.heard(from.member.id);
   // A node that holds no entry of the cluster has no voice in it.
   if (!rooms_->bootstrap.belongs() && std::holds_alternative<raft::VoteRequest>(message->body)) return;
+  if (std::holds_alternative<raft::VoteRequest>(message->body) && !rooms_->lease_time.may_vote_for(from)) return;
   if (raft::says_durable_term(*message)) rooms_->peers.has_term(message->from, message->term);
   // A new leader's clock counts from its win. The former leader may have renewed sessions until then.
   if (std::holds_alternative<raft::VoteReply>(message->body) && !rooms_->driver.core().is_leader())

@@ -61,6 +61,7 @@ struct Rooms {
   Formation formation;
   Databases databases;
   Reads reads;
+  LeaseTime lease_time;
   Acknowledgements acknowledgements;
   LeaseHolders lease_holders;
   ReadLease read_lease;

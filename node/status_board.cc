@@ -232,6 +232,7 @@ void StatusBoard::refresh() {
   next.lag = health_.lag();
   next.sync_time = driver_.sync_time();
   next.read_lease = read_lease_.state();
+  next.reads = read_lease_.status();
   next.format = site_.parts.format;
   next.cluster_format = peers_.cluster_format();
   next.missing = bootstrap_.missing();

@@ -31,6 +31,7 @@
 #include "node/cluster/first_start_wait.h"
 #include "node/key_values.h"
 #include "node/loop_watch.h"
+#include "node/read/lease_counter.h"
 #include "node/storage/own_files.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
@@ -88,6 +89,13 @@ struct Signal {
     return true;
   }
 };
+
+// 0 with the default lease time, for which every release waits.
+base::Micros long_lease_wait(node::Node& node) {
+  if (node.status().members.empty()) return 0;  // also after a failed start, which leaves no shared state
+  const base::Micros time = node::agreed_lease_time(*node.shared());
+  return time > node::kReadLeaseTime ? node::wait_for_lease(time) : 0;
+}
 
 class RealNode final : public OwnedNode {
  public:
@@ -440,6 +448,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
       base::log_warn("node " + std::to_string(id_.value) +
                      ": the clean shutdown did not finish in time; recovery does the rest");
   }
+  const base::Micros leases_end = base::now() + (node_ ? long_lease_wait(*node_) : 0);
   if (router_) router_->finish();
   if (backups_) backups_->store_tail();
   // The node has answered everything. What is left are clients that do not read, and statements that do not end.
@@ -487,6 +496,8 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   exec::use_extensions(id_, {});
   ::unlink((data_dir() + "/node.json").c_str());
   keep_start_room(data_dir());
+  // R24: the next owner may run an earlier release, which does not wait for long read leases.
+  static_cast<void>(Signal().wait(std::min(leases_end, deadline)));
   lock_.reset();
   base::flush_output(deadline - base::now());
   return stored;

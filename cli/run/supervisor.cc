@@ -38,6 +38,7 @@ Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const 
       signals_(take_over_signals()),
       node_(parsed, data_dir),
       guard_(parsed, paths, data_dir),
+      distant_reads_(parsed, data_dir),
       asker_(base::ThreadLane::start("hql-ask")) {}
 
 bool Supervisor::program_runs() const { return !running_.empty() && running_.front()->pid != 0; }
@@ -204,6 +205,7 @@ void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
     return lock != nullptr ? lock->time_left() - lock->timer().margins().kill / 2 : kTick;
   };
   while (child.pid != 0 && !ending_ && time_left() > 0) {
+    if (is_program) distant_reads_.tick(*asker_);
     turn(std::clamp<base::Micros>(time_left(), 0, kTick), is_program ? notes_.fd() : -1);
     if (is_program && !ending_) serve_program(base::now() - kTemplateRest);
   }
@@ -222,6 +224,7 @@ void Supervisor::look_again() {
   if (!ending_) turn_guard();
   if (!ending_) serve_program(base::now());
   guard_.report_reads(base::now(), 0);
+  if (!ending_ && stop_signal_ == 0) distant_reads_.finish();
 }
 
 std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,

@@ -14,6 +14,7 @@
 #include "base/lane.h"
 #include "cli/run/child.h"
 #include "cli/run/cluster_lock.h"
+#include "cli/run/distant_reads.h"
 #include "cli/run/mapped_path.h"
 #include "cli/run/node_keeper.h"
 #include "cli/run/path_guard.h"
@@ -81,6 +82,7 @@ class Supervisor {
   NodeKeeper node_;
   PathGuard guard_;
   ProgramNotes notes_;
+  DistantReads distant_reads_;
   bool guards_ = false;
   base::Incarnation empty_node_;  // it has none of the program's databases yet; {}: it has
   bool holds_program_ = false;    // it waits in an open, so a signal must end the launcher's own waits

@@ -160,6 +160,16 @@ base::SharedBytes make_announcement(base::Format known, Level level, base::NodeI
   return make_frame(FrameKind::kAnnouncement, 0, body.view());
 }
 
+base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source, LeaseTimes times) {
+  Writer body;
+  body.u8(known);
+  body.u8(static_cast<std::uint8_t>(level));
+  body.u64(source.value);
+  body.u16(times.configured_ms);
+  body.u16(times.recorded_ms);
+  return make_frame(FrameKind::kAnnouncement, 0, body.view());
+}
+
 // Later releases may say more after the first byte: they send this frame before they know who reads it.
 Result<base::Format> decode_announcement(const Frame& frame) {
   Reader in(frame.body);
@@ -175,6 +185,13 @@ Level announced_level(const Frame& frame) {
 base::NodeId announced_source(const Frame& frame) {
   constexpr std::size_t kAt = 2;
   return base::NodeId(frame.body.size() >= kAt + sizeof(std::uint64_t) ? base::load_u64(&frame.body[kAt]) : 0);
+}
+
+std::optional<LeaseTimes> announced_lease_times(const Frame& frame) {
+  constexpr std::size_t kAt = 10;
+  Reader in(frame.body.subspan(std::min(kAt, frame.body.size())));
+  const LeaseTimes times{in.u16(), in.u16()};
+  return in.ok() ? std::optional(times) : std::nullopt;
 }
 
 base::Bytes encode(const Forward& forward) {

@@ -118,12 +118,20 @@ void Peers::announce() {
   for (auto& [id, peer] : peers_) {
     if (peer.told) continue;
     const base::Format format = std::max(format_of(site_.self), peer.hello.format);
-    peer.told = transport_->send(id, base::Channel::kControl, make_announcement(format, Level::kNewest, source_));
+    peer.told = transport_->send(id, base::Channel::kControl,
+                                 lease_times_ ? make_announcement(format, Level::kNewest, source_, *lease_times_)
+                                              : make_announcement(format, Level::kNewest, source_));
   }
 }
 
 void Peers::announce_source(NodeId source) {
   if (std::exchange(source_, source) == source) return;
+  for (auto& [id, peer] : peers_) peer.told = false;
+  announce();
+}
+
+void Peers::announce_lease_times(LeaseTimes times) {
+  if (std::exchange(lease_times_, times) == times) return;
   for (auto& [id, peer] : peers_) peer.told = false;
   announce();
 }

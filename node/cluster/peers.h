@@ -2,6 +2,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -80,6 +81,8 @@ class Peers {
   void announce();
   // From now on announcements name this source (node/apply/pending_data.h).
   void announce_source(base::NodeId source);
+  // The same for these times (node/read/lease_time.h).
+  void announce_lease_times(LeaseTimes times);
   void disconnect(base::NodeId id) { transport_->disconnect(id); }
   // Disconnects a node whose frame this node cannot read, with a warning and an event.
   void reject(base::NodeId id, const std::string& why);
@@ -100,6 +103,7 @@ class Peers {
   std::map<base::NodeId, Peer> peers_;
   std::vector<base::PeerAddress> wanted_;
   base::NodeId source_;
+  std::optional<LeaseTimes> lease_times_;
   Lives lives_;
   std::string last_rejection_;
 };

@@ -86,6 +86,10 @@ Status check_whole(const Config& config, const Table& table) {
     return fail("heartbeat_ms",
                 "" + std::to_string(config.heartbeat_ms) + " is more than a third of election_timeout_ms (" +
                     std::to_string(config.election_timeout_ms) + "): followers would campaign against a living leader");
+  if (config.read_lease_ms > Config().read_lease_ms && config.read_lease_ms * 2 > config.commit_timeout_ms)
+    return fail("read_lease_ms", std::to_string(config.read_lease_ms) + " is more than half of commit_timeout_ms (" +
+                                     std::to_string(config.commit_timeout_ms) +
+                                     "): writes would time out while they wait for a lease to end");
   const bool joins = !config.join.empty();
   if (joins && config.nodes.empty())
     return fail("nodes", "a node that joins a cluster says here where it can be reached: nodes = [\"" +

@@ -322,6 +322,12 @@ const ConfigKey kKeys[] = {
      "tenth of it, at most 100.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 5, 10000, c.heartbeat_ms); },
      [](const Config& c) { return std::to_string(c.heartbeat_ms); }},
+    {"read_lease_ms", "integer",
+     "Length of a read lease, 50..3000. Above 50, learners get leases too. Six round trips let distant nodes read "
+     "fresh "
+     "data locally, and writes then wait for those nodes. The lowest value among the members counts.",
+     [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 50, 3000, c.read_lease_ms); },
+     [](const Config& c) { return std::to_string(c.read_lease_ms); }},
     {"commit_timeout_ms", "integer",
      "Write timeout: how long a write waits for a quorum, 10..3600000. A forwarded statement may take 90 % of it.",
      [](const Context& at, const Raw& raw, Config& c) { return set_int(at, raw, 10, 3600000, c.commit_timeout_ms); },

@@ -25,7 +25,7 @@ void Acknowledgements::when_visible(base::Index index, base::Task answer) {
   const bool has_timer = answers_.lower_bound(index) != answers_.end();  // an earlier timer covers this index
   answers_.emplace(index, std::move(answer));
   if (has_timer) return;
-  base::Micros wait = PLANTED_BUG("no_drift_margin") ? kReadLeaseTime : kReadLeaseWait;
+  base::Micros wait = PLANTED_BUG("no_drift_margin") ? kReadLeaseTime : time_.wait();
   if (PLANTED_BUG("timer_from_proposal")) wait -= std::min(wait, site_.now() + kWatchTime / 2 - watch_again_at_);
   site_.post_after(wait, [this, index] { raise(index); });
 }
@@ -48,6 +48,7 @@ void Acknowledgements::follow_cluster() {
   const bool waits = peers_.cluster_format() >= base::kFormatReadLeases;
   if (waits != waits_.load()) waits_.store(waits);
   const base::Term term = driver_.has_core() ? driver_.core().term() : base::Term{};
+  if (term && !peers_.reachable(driver_.core().leader())) watch_again_at_ = 0;  // the leader forgets this node then
   if (std::exchange(term_, term) == term) return;
   watch_again_at_ = 0;
   if (!PLANTED_BUG("visible_outlives_term"))

@@ -1,6 +1,6 @@
 // Acknowledgements: holds back the answer to a write of this node until no other node can read without it (ARCHITECTURE 8, R24).
 //
-// That is so when the leader says it (the *visible index*), or kReadLeaseWait after the commit: a read lease that was requested
+// That is so when the leader says it (the *visible index*), or LeaseTime::wait() after the commit: a read lease that was requested
 // before the commit has ended by then, and a later one contains the write. The timer alone would be correct. The leader's word
 // only shortens the wait.
 //
@@ -14,14 +14,15 @@
 #include "node/apply/databases.h"
 #include "node/cluster/peers.h"
 #include "node/driver.h"
+#include "node/read/lease_time.h"
 #include "node/site.h"
 
 namespace node {
 
 class Acknowledgements {
  public:
-  Acknowledgements(Site& site, Driver& driver, Peers& peers, const Databases& databases)
-      : site_(site), driver_(driver), peers_(peers), databases_(databases) {}
+  Acknowledgements(Site& site, Driver& driver, Peers& peers, const Databases& databases, LeaseTime& time)
+      : site_(site), driver_(driver), peers_(peers), databases_(databases), time_(time) {}
 
   // A write begins on this node. Asks the leader to tell the visible index, so that it comes with the news of the commit.
   void watch();
@@ -42,6 +43,7 @@ class Acknowledgements {
   Driver& driver_;
   Peers& peers_;
   const Databases& databases_;
+  LeaseTime& time_;
   std::atomic<bool> waits_{true};  // false: the format of the cluster has no read leases
   std::atomic<std::uint64_t> visible_{0};
   base::Term term_;

@@ -65,7 +65,8 @@ void Freshness::await_current(const std::string& database, Micros deadline, Done
   lease_.want(ReadLease::User::kReader);
   if (lease_.left() > 0) return done(base::ok());
   const auto waiter = waiters_.emplace_back(std::make_shared<Waiter>(Waiter{std::move(done)}));
-  reads_.confirmed_index(deadline, [this, database, deadline, waiter](const Result<Index>& index) {
+  reads_.confirmed_index(deadline, [this, database, deadline, waiter, asked = site_.now()](const Result<Index>& index) {
+    if (index) lease_.note_barrier(asked);
     if (!index || !waiter->done) return finish(waiter, index ? base::ok() : Status(index.error()));
     reads_.wait_readable(database, *index, deadline, [this, waiter](const Status& status) { finish(waiter, status); });
   });

@@ -1,4 +1,4 @@
-// What nodes tell each other about read leases (ARCHITECTURE 8), and the two times on which they agree.
+// What nodes tell each other about read leases (ARCHITECTURE 8), and the times on which they agree.
 // docs/internals/formats.md, "Read leases", draws the bytes. Value type, any thread.
 //
 //   holder  -- kAsk ------>  leader  <-- kWatch ----  origin of a write
@@ -15,9 +15,12 @@
 namespace node {
 
 // A holder counts its lease from its request. The others wait longer, because clocks may run 9 % fast or slow.
-// Both times belong to the format: nodes that differ in them would read stale data.
+constexpr base::Micros wait_for_lease(base::Micros time) { return time + time / 5; }
+// The default belongs to format 3. A longer time needs the agreement of the cluster (node/read/lease_time.h).
 inline constexpr base::Micros kReadLeaseTime = 50 * base::kMillisecond;
-inline constexpr base::Micros kReadLeaseWait = 60 * base::kMillisecond;
+inline constexpr base::Micros kReadLeaseWait = wait_for_lease(kReadLeaseTime);
+// The wait for it fits into the 5 s of a clean stop, and of a usual busy timeout.
+inline constexpr base::Micros kReadLeaseTimeMax = 3 * base::kSecond;
 // The leader tells an origin the visible index for so long after its kWatch.
 inline constexpr base::Micros kWatchTime = 2 * base::kSecond;
 
@@ -33,6 +36,7 @@ struct ReadLeaseMessage {
   base::Term term;
   std::uint64_t request = 0;  // of kAsk, repeated in kGrant
   base::Index index;
+  base::Micros time = kReadLeaseTime;  // of kGrant; whole milliseconds
   bool operator==(const ReadLeaseMessage&) const = default;
 };
 

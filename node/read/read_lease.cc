@@ -27,7 +27,7 @@ constexpr int kDoublingsMax = 7;
 
 // The numbers of requests differ from those of an earlier process, whose grant may still come.
 ReadLease::ReadLease(Site& site, Hub& hub, Driver& driver, Peers& peers, const Databases& databases, Reads& reads,
-                     LeaseHolders& holders)
+                     LeaseHolders& holders, const LeaseTime& time)
     : site_(site),
       hub_(hub),
       driver_(driver),
@@ -35,6 +35,7 @@ ReadLease::ReadLease(Site& site, Hub& hub, Driver& driver, Peers& peers, const D
       databases_(databases),
       reads_(reads),
       holders_(holders),
+      time_(time),
       requests_(base::mix64(site.boot_nonce)) {}
 
 // Most calls only load, so the threads of readers share the cache line.
@@ -49,8 +50,9 @@ void ReadLease::want(User user) {
 }
 
 bool ReadLease::may_hold() const {
-  return is_voter_ && peers_.cluster_format() >= base::kFormatReadLeases && !site_.life.over() &&
-         !site_.life.stopping() && !databases_.applying().any_stopped();
+  return (is_voter_ || (is_learner_ && time_.offered() > kReadLeaseTime)) &&
+         peers_.cluster_format() >= base::kFormatReadLeases && !site_.life.over() && !site_.life.stopping() &&
+         !databases_.applying().any_stopped();
 }
 
 // The leader's log tells a transaction what to wait for. So it gets a lease there only while that delays no other node.
@@ -68,6 +70,18 @@ const char* ReadLease::state() const {
   return renews_ && (is_slow_ || site_.now() < pause_until_) ? "slow" : "idle";
 }
 
+ReadStatus ReadLease::status() const {
+  ReadStatus status;
+  time_.describe(status);
+  status.slow_reads = slow_reads_.count();
+  status.slow_read_time = slow_reads_.fastest();
+  return status;
+}
+
+void ReadLease::note_barrier(Micros asked) {
+  if (left() <= 0) slow_reads_.note(asked, site_.now());
+}
+
 void ReadLease::renew() {
   renews_ = !site_.life.over() && is_wanted();
   if (!renews_) return;
@@ -77,30 +91,41 @@ void ReadLease::renew() {
 }
 
 void ReadLease::ask() {
+  const Micros time = time_.offered();
+  if (std::exchange(measured_for_, time) < time) {
+    is_slow_ = had_lease_ = false;
+    lapses_ = 0;
+    pause_until_ = 0;
+  }
   if (request_ || !may_hold() || site_.now() < pause_until_) return;
+  if (left() > time / 4 * 3) return;  // a long lease needs fewer renewals
   const base::Member leader = driver_.core().leader();
   if (!leader || !peers_.reachable(leader)) return;
   const std::uint64_t number = ++requests_;
-  request_ = Request{number, driver_.core().term(), site_.parts.env->uptime(), !is_slow_, std::nullopt};
+  request_ = Request{number, driver_.core().term(), site_.parts.env->uptime(), !is_slow_, std::nullopt, time};
   if (is_slow_)
-    return reads_.index([this, number](const base::Result<Index>& index) {
-      if (index) answered(number, *index);
+    return reads_.index([this, number, time](const base::Result<Index>& index) {
+      if (index) answered(number, *index, time);
     });
   if (leader == site_.self)
-    return holders_.grant(leader, reported_index(), [this, number](Index index) { answered(number, index); });
+    return holders_.grant(leader, reported_index(),
+                          [this, number](Index index, Micros granted) { answered(number, index, granted); });
   reported_ = reported_index();
-  reports_until_ = site_.now() + 2 * kReadLeaseWait;
+  report_for(time);
   const ReadLeaseMessage message{Kind::kAsk, request_->term, number, reported_};
   if (!peers_.send(leader.id, base::Channel::kControl, FrameKind::kReadLease, encode(message))) request_.reset();
 }
 
 void ReadLease::on_grant(const ReadLeaseMessage& grant) {
-  if (request_ && request_->for_lease) answered(grant.request, grant.index);
+  if (!request_ || !request_->for_lease) return;
+  if (grant.time > request_->time) report_for(grant.time);
+  answered(grant.request, grant.index, grant.time);
 }
 
-void ReadLease::answered(std::uint64_t number, Index barrier) {
+void ReadLease::answered(std::uint64_t number, Index barrier, Micros time) {
   if (!request_ || request_->number != number || request_->barrier) return;
   request_->barrier = barrier;
+  request_->time = time;
   if (PLANTED_BUG("lease_from_answer")) request_->at = site_.parts.env->uptime();
   update();
 }
@@ -108,7 +133,9 @@ void ReadLease::answered(std::uint64_t number, Index barrier) {
 // A lease that counts already stays: the next leader waits for its end.
 void ReadLease::role_changed() {
   const raft::Core& core = driver_.core();
-  is_voter_ = core.status().configuration.is_voter(site_.self);
+  const raft::Configuration members = core.status().configuration;
+  is_voter_ = members.is_voter(site_.self);
+  is_learner_ = members.is_learner(site_.self);
   if (request_ && (request_->term != core.term() || !core.leader() || !peers_.reachable(core.leader())))
     request_.reset();
 }
@@ -127,10 +154,11 @@ void ReadLease::update() {
 
 void ReadLease::finish() {
   const Request request = *std::exchange(request_, std::nullopt);
-  const bool in_time = request.barrier && site_.parts.env->uptime() < request.at + kReadLeaseTime;
+  const bool in_time = request.barrier && site_.parts.env->uptime() < request.at + request.time;
   note_speed(request, in_time);
   if (!in_time || (!request.for_lease && !PLANTED_BUG("barrier_is_lease"))) return;
-  until_.store(request.at + kReadLeaseTime);
+  until_.store(std::max(until_.load(), request.at + request.time));
+  slow_reads_.reset();
   hub_.read_lease_renewed();
 }
 
@@ -148,9 +176,14 @@ void ReadLease::note_speed(const Request& request, bool in_time) {
   if (lapses_ <= kLapsesFree) return;
   pause_until_ = site_.now() + (kPauseMin << std::min(lapses_ - kLapsesFree - 1, kDoublingsMax));
   if (lapses_ == kLapsesFree + 1)
-    site_.events.add("read_lease", "this node needs more than " + std::to_string(kReadLeaseTime / base::kMillisecond) +
+    site_.events.add("read_lease", "this node needs more than " + std::to_string(request.time / base::kMillisecond) +
                                        " ms to apply a commit, so it gives up its read lease, and fresh reads ask "
                                        "the leader; look at its disk, its load and its link to the leader");
+}
+
+// The leader notes the holder later than it asks, and for longer.
+void ReadLease::report_for(Micros lease_time) {
+  reports_until_ = std::max(reports_until_, site_.now() + 2 * wait_for_lease(lease_time));
 }
 
 void ReadLease::report(Index published) {

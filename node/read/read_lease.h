@@ -1,10 +1,11 @@
 // ReadLease: this node's read lease (ARCHITECTURE 8). While the lease lasts, the databases of this node have every acknowledged write.
 //
 // A lease is a ReadIndex barrier that the leader remembers. It counts from the moment when its index is published here, until
-// kReadLeaseTime after the *request*. The holder reports each publication, and writes wait for that (node/read/lease_holders.h).
+// the granted time after the *request*. The holder reports each publication, and writes wait for that (node/read/lease_holders.h).
 //
-// Only a voter asks, only while it has readers, and with one request at a time. A node whose barrier was too slow gives writers
-// nothing but delay. So it measures with plain barriers until one is fast enough, and it pauses if that happens again and again.
+// A node asks only while it has readers, and with one request at a time. A learner asks only for a time above the default.
+// A node whose barrier was too slow gives writers nothing but delay. So it measures with plain barriers until one is fast enough,
+// and it pauses if that happens again and again.
 //
 // Loop lane; left() from any thread.
 #pragma once
@@ -19,6 +20,7 @@
 #include "node/cluster/peers.h"
 #include "node/hub.h"
 #include "node/read/lease_holders.h"
+#include "node/read/slow_reads.h"
 
 namespace node {
 
@@ -30,7 +32,7 @@ class ReadLease {
   };
 
   ReadLease(Site& site, Hub& hub, Driver& driver, Peers& peers, const Databases& databases, Reads& reads,
-            LeaseHolders& holders);
+            LeaseHolders& holders, const LeaseTime& time);
 
   // How long the lease still lasts; 0 or less: this node has none.
   [[nodiscard]] base::Micros left() const { return until_.load() - site_.parts.env->uptime(); }
@@ -41,6 +43,9 @@ class ReadLease {
   [[nodiscard]] bool is_voter() const { return is_voter_; }
   // For the status: held, idle, slow or unavailable.
   [[nodiscard]] const char* state() const;
+  [[nodiscard]] ReadStatus status() const;
+  // A reader without a lease has got the barrier that it asked for at `asked` (Site::now()).
+  void note_barrier(base::Micros asked);
 
   void on_grant(const ReadLeaseMessage& grant);
   // The role, the leader, the members or the connections have changed.
@@ -55,14 +60,16 @@ class ReadLease {
     base::Micros at = 0;  // uptime
     bool for_lease = false;
     std::optional<base::Index> barrier;
+    base::Micros time = 0;  // of the lease
   };
   [[nodiscard]] bool may_hold() const;
   [[nodiscard]] bool is_wanted();
   void renew();
   void ask();
-  void answered(std::uint64_t number, base::Index barrier);
+  void answered(std::uint64_t number, base::Index barrier, base::Micros time);
   void finish();
   void note_speed(const Request& request, bool in_time);
+  void report_for(base::Micros lease_time);
   void report(base::Index published);
   [[nodiscard]] base::Index reported_index() const;
 
@@ -73,10 +80,12 @@ class ReadLease {
   const Databases& databases_;
   Reads& reads_;
   LeaseHolders& holders_;
+  const LeaseTime& time_;
   std::atomic<base::Micros> until_{0};       // uptime
   std::array<std::atomic<bool>, 2> used_{};  // by User, since the last renewal
   std::array<base::Micros, 2> wanted_until_{};
   bool is_voter_ = false;
+  bool is_learner_ = false;
   bool renews_ = false;  // the timer runs
   std::optional<Request> request_;
   std::uint64_t requests_;
@@ -87,6 +96,8 @@ class ReadLease {
   bool had_lease_ = false;  // the last barrier gave a lease
   int lapses_ = 0;          // leases in a row that ended while a write waited for this node
   base::Micros pause_until_ = 0;
+  base::Micros measured_for_ = kReadLeaseTime;  // the lease time to which the four fields above refer
+  SlowReads slow_reads_;
 };
 
 }  // namespace node

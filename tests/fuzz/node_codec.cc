@@ -84,6 +84,7 @@ void check_frame(ByteView bytes) {
   if (frame->kind != node::FrameKind::kAnnouncement) return;
   FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
   FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kNewest);
+  FUZZ_REQUIRE(node::announced_lease_times(*frame).has_value() == (frame->body.size() >= 14));
   const auto format = node::decode_announcement(*frame);
   FUZZ_REQUIRE(format ? *format >= base::kFormatBase : format.error().code == base::Code::kProtocol);
 }

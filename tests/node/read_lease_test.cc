@@ -3,11 +3,15 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
+#include <string>
 
 #include "node/cluster/hello.h"
 #include "node/invariants.h"
+#include "node/read/lease_counter.h"
 #include "node/read/lease_message.h"
+#include "node/read/slow_reads.h"
 #include "tests/node/whole_nodes.h"
 
 namespace node_test {
@@ -17,7 +21,9 @@ using base::kMillisecond;
 using base::Micros;
 
 struct ReadLeases : ::testing::Test {
-  ReadLeases() : cluster({.seed = 5, .election_timeout_ms = 250, .heartbeat_ms = 25}) {}
+  explicit ReadLeases(int lease_ms = 50, int spares = 0)
+      : cluster(
+            {.seed = 5, .spares = spares, .election_timeout_ms = 250, .heartbeat_ms = 25, .read_lease_ms = lease_ms}) {}
   void SetUp() override {
     set_delay(kMillisecond);
     make_healthy(cluster);
@@ -54,6 +60,23 @@ struct ReadLeases : ::testing::Test {
     EXPECT_EQ(cluster.op(op), OpState::kAcked) << cluster.dump();
     return now() - began;
   }
+  // How long so many reads take, one after the other.
+  Micros read_page(NodeId id, int count = 20) {
+    const Micros began = now();
+    for (node::Node* const node = cluster.node(id); count > 0; --count) {
+      const auto done = std::make_shared<bool>(false);  // shared with the callback
+      node->freshen(sim::kDatabase, vfs::kCurrent, node->now() + 5 * kSecond,
+                    [done](const base::Status& status) { *done = status.has_value(); });
+      EXPECT_TRUE(*done || cluster.run_until([done] { return *done; }, 5 * kSecond));
+    }
+    return now() - began;
+  }
+  void demote(NodeId id) {
+    cluster.change_member(kOne, {node::MemberAct::kDemote, id}, kSecond);
+    cluster.run_for(kSecond);
+    ASSERT_EQ(cluster.node(id)->status().role, "learner");
+  }
+  node::ReadStatus reads_of(NodeId id) { return cluster.node(id)->status().reads; }
   // Delivers a frame as if `from` had sent it in the present term.
   void deliver(NodeId from, NodeId to, node::ReadLeaseMessage::Kind kind, base::Index index) {
     const node::NodeStatus status = cluster.node(to)->status();
@@ -174,6 +197,205 @@ TEST_F(ReadLeases, SlowDisks_StillElectALeader) {
   cluster.stop(kOne, Cluster::Stop::kPowerCut);
   EXPECT_TRUE(cluster.run_until([this] { return static_cast<bool>(cluster.leader()); }, 15 * kSecond))
       << cluster.dump();
+}
+
+// --- slow reads --------------------------------------------------------------------------------------------------------------
+
+TEST_F(ReadLeases, SlowReads_CountOnlyWhileTheNodeIsDistant) {
+  demote(kThree);
+  set_delay(40 * kMillisecond);
+  read_page(kThree);
+  cluster.run_for(kSecond);
+  EXPECT_EQ(reads_of(kThree).slow_reads, 20u);
+  EXPECT_GE(reads_of(kThree).slow_read_time, 160 * kMillisecond);
+  set_delay(kMillisecond);
+  read_page(kThree);
+  cluster.run_for(kSecond);
+  EXPECT_EQ(reads_of(kThree).slow_reads, 0u);
+}
+
+TEST_F(ReadLeases, SlowReads_AStallAndAnElectionCountOnce) {
+  demote(kThree);
+  read_on({kThree});
+  const auto counts = [this] { return reads_of(kThree).slow_reads > 1; };
+  cluster.scheduler().pause(kOne);
+  EXPECT_FALSE(cluster.run_until(counts, 900 * kMillisecond));
+  cluster.scheduler().resume(kOne);
+  EXPECT_FALSE(cluster.run_until(counts, 2 * kSecond));
+  cluster.stop(cluster.leader(), Cluster::Stop::kKill);
+  cluster.start_all();
+  EXPECT_FALSE(cluster.run_until(counts, 3 * kSecond));
+}
+
+TEST(SlowReads, OverlappingReadsCountOnce_AndAFastOneEndsTheRow) {
+  node::SlowReads reads;
+  for (Micros asked = 0; asked < 900 * kMillisecond; asked += kMillisecond) reads.note(asked, kSecond);
+  reads.note(kSecond, kSecond + 80 * kMillisecond);
+  EXPECT_EQ(reads.count(), 2u);
+  EXPECT_EQ(reads.fastest(), 80 * kMillisecond);
+  reads.note(2 * kSecond, 2 * kSecond + kMillisecond);
+  EXPECT_EQ(reads.count(), 0u);
+}
+
+// --- read_lease_ms -----------------------------------------------------------------------------------------------------------
+
+struct LongLeases : ReadLeases {
+  static constexpr int kMs = 3000;
+  static constexpr Micros kTime = kMs * kMillisecond;
+  static constexpr std::optional<int> kEarlierRelease = std::nullopt;
+  static constexpr NodeId kJoiner{4};
+
+  LongLeases() : ReadLeases(kMs, 1) {}
+  void restart(NodeId id, std::optional<int> ms) {
+    cluster.set_read_lease(id, ms);
+    cluster.stop(id, Cluster::Stop::kKill);
+    cluster.start(id);
+    cluster.run_for(300 * kMillisecond);
+  }
+  void cut_off_holder(NodeId id) {
+    read_on({id});
+    ASSERT_GT(node::read_lease_left(*cluster.node(id)), kTime / 2);
+    for (const NodeId other : cluster.hosts())
+      if (other != id) cluster.network().partition({id}, {other});
+  }
+  // The write begins under the lease, and is answered after it.
+  void check_write_waits(NodeId origin, NodeId holder) {
+    ASSERT_TRUE(holds(holder));
+    write_on(origin);
+    EXPECT_FALSE(holds(holder));
+  }
+  std::int64_t counter() { return cluster.node(kTwo)->shared()->counters().get(node::kLeaseTimeCounter).value_or(0); }
+  bool reason_has(NodeId id, const char* text) { return reads_of(id).lease_reason.find(text) != std::string::npos; }
+};
+
+TEST_F(LongLeases, DistantNodes_PayForTheirFirstReadOnly) {
+  constexpr Micros kRoundTrip = 80 * kMillisecond;
+  demote(kThree);
+  set_delay(kRoundTrip / 2);
+  EXPECT_EQ(read_page(kTwo) / kRoundTrip, 1);
+  cluster.run_for(kSecond / 4);
+  EXPECT_EQ(read_page(kOne) / kRoundTrip, 1);
+  cluster.run_for(kSecond / 4);
+  EXPECT_EQ(read_page(kThree) / kRoundTrip, 2);  // the leader asks its distant voter
+  for (int round = 0; round < 30; ++round) {
+    EXPECT_LT(write_on(kOne), 4 * kRoundTrip);  // no lease has to end
+    for (const NodeId id : cluster.ids()) EXPECT_EQ(read_page(id), 0);
+  }
+}
+
+TEST_F(LongLeases, PartitionedLearner_DelaysOneAnswer) {
+  demote(kThree);
+  cut_off_holder(kThree);
+  check_write_waits(kTwo, kThree);
+  EXPECT_LT(write_on(kTwo), 20 * kMillisecond);
+}
+
+TEST_F(LongLeases, Reconnection_DelaysNoAnswer) {
+  write_on(kTwo);
+  cluster.network().break_connection(kOne, kTwo);
+  cluster.run_for(kSecond / 2);
+  EXPECT_LT(write_on(kTwo), 20 * kMillisecond);
+}
+
+TEST_F(LongLeases, NewLeader_WaitsForAHolderThatItNeverMet) {
+  cut_off_holder(kThree);
+  restart(kOne, kMs);
+  restart(kTwo, kMs);
+  check_write_waits(kTwo, kThree);
+  EXPECT_EQ(reads_of(kOne).lease_time, kTime);  // a member that is away does not end the agreement
+}
+
+TEST_F(LongLeases, RestartsWithTheDefault_WaitForTheLongerLease) {
+  cut_off_holder(kThree);
+  restart(kOne, 50);
+  restart(kTwo, 50);
+  cluster.run_for(kSecond / 2);
+  EXPECT_EQ(counter(), kMs);
+  check_write_waits(kTwo, kThree);
+  EXPECT_TRUE(cluster.run_until([this] { return counter() == 0; }, kSecond));
+}
+
+TEST_F(LongLeases, DifferentValues_TheLowestCounts_AndIsReported) {
+  const auto reports = [this] {
+    const auto events = cluster.node(kOne)->events(0);
+    return std::count_if(events.begin(), events.end(),
+                         [](const auto& each) { return each.text.starts_with("read_lease_ms"); });
+  };
+  restart(kThree, kMs);
+  cluster.run_for(6 * kSecond);
+  EXPECT_EQ(reports(), 0);
+  restart(kThree, 200);
+  cluster.run_for(12 * kSecond);
+  EXPECT_EQ(counter(), 200);
+  EXPECT_TRUE(reason_has(kOne, "node 3") && reason_has(kOne, "has 200"));
+  EXPECT_EQ(reads_of(kThree).lease_reason, "");
+  EXPECT_EQ(reports(), 1);
+  restart(kThree, kMs);
+  cluster.run_for(kSecond);
+  for (const NodeId id : cluster.ids()) EXPECT_EQ(reads_of(id).lease_time, kTime);
+}
+
+TEST_F(LongLeases, MemberThatIsAway_PreventsARise) {
+  restart(kThree, 50);
+  cluster.run_for(5 * kSecond);
+  cluster.stop(kThree, Cluster::Stop::kKill);
+  restart(kOne, kMs);
+  restart(kTwo, kMs);
+  cluster.run_for(3 * kSecond);
+  EXPECT_EQ(counter(), 0);
+  EXPECT_TRUE(reason_has(kOne, "is not connected"));
+}
+
+TEST_F(LongLeases, DeletedCounter_StillCounts_AndComesBack) {
+  cut_off_holder(kThree);
+  cluster.node(kOne)->apply(cache::CounterRemove{node::kLeaseTimeCounter}, cluster.node(kOne)->now() + kSecond,
+                            [](const auto&) {});
+  ASSERT_TRUE(cluster.run_until([this] { return counter() == 0; }, kSecond));
+  check_write_waits(kTwo, kThree);
+  EXPECT_TRUE(cluster.run_until([this] { return counter() == kMs; }, 10 * kSecond));
+}
+
+// The leader needs that node for its quorum.
+TEST_F(LongLeases, DowngradedFollower_AcknowledgesNothingUnderTheLease) {
+  cut_off_holder(kThree);
+  restart(kTwo, kEarlierRelease);
+  check_write_waits(kTwo, kThree);
+  EXPECT_TRUE(reason_has(kOne, "earlier release"));
+  EXPECT_LT(write_on(kTwo), 20 * kMillisecond);
+}
+
+// Only that node can win, because its log is longer.
+TEST_F(LongLeases, DowngradedCandidate_IsElectedAfterTheLease) {
+  read_on({kOne});
+  cluster.network().partition({kOne}, {kThree});
+  write_on(kOne);
+  cut_off_holder(kOne);
+  restart(kTwo, kEarlierRelease);
+  check_write_waits(kTwo, kOne);
+  EXPECT_EQ(cluster.leader(), kTwo);
+}
+
+TEST_F(LongLeases, JoinerOfAnEarlierRelease_AcknowledgesNothingUnderTheLease) {
+  cut_off_holder(kThree);
+  cluster.set_read_lease(kJoiner, kEarlierRelease);
+  cluster.use(kJoiner, cluster.ids());
+  cluster.start(kJoiner);
+  cluster.change_member(kOne, {node::MemberAct::kAdd, kJoiner, cluster.address(kJoiner), "", true}, 5 * kSecond);
+  cluster.run_for(kSecond);
+  check_write_waits(kJoiner, kThree);
+}
+
+TEST(LeaseMessages, OnlyALongerGrantHasATime) {
+  using Kind = node::ReadLeaseMessage::Kind;
+  const auto survives = [](Kind kind, Micros time) {
+    const node::ReadLeaseMessage message{kind, base::Term{2}, 3, base::Index{4}, time};
+    const auto decoded = node::decode_read_lease_message(node::encode(message));
+    return decoded && *decoded == message;
+  };
+  EXPECT_TRUE(survives(Kind::kGrant, node::kReadLeaseTimeMax));
+  EXPECT_FALSE(survives(Kind::kGrant, node::kReadLeaseTimeMax + kMillisecond));
+  EXPECT_FALSE(survives(Kind::kGrant, 0));
+  EXPECT_FALSE(survives(Kind::kAsk, kSecond));
 }
 
 }  // namespace

@@ -86,6 +86,7 @@ Cluster::Cluster(Options options)
     host.id = NodeId(static_cast<std::uint64_t>(i));
     host.in_use = i <= options_.nodes;
     host_ids_.push_back(host.id);
+    set_read_lease(host.id, options_.read_lease_ms);
     DiskOptions disk;
     host.disk = std::make_unique<SimDisk>(options_.seed * 1000 + static_cast<std::uint64_t>(i), disk);
     host.disk->on_crash([this, id = host.id] {
@@ -194,6 +195,11 @@ node::NodeAddress Cluster::listed(NodeId id) const {
   return {id, address(id), "sim:" + std::to_string(100 + id.value)};
 }
 
+void Cluster::set_read_lease(NodeId id, std::optional<int> ms) {
+  host(id).read_lease_ms = ms;
+  leases_.allow(ms.value_or(0) * base::kMillisecond);
+}
+
 node::Config Cluster::config_of(NodeId id) const {
   node::Config config;
   config.node_id = id;
@@ -205,6 +211,7 @@ node::Config Cluster::config_of(NodeId id) const {
   config.idle_transaction_timeout_ms = 0;
   config.election_timeout_ms = options_.election_timeout_ms;
   config.format_max = host(id).format_max;
+  config.read_lease_ms = host(id).read_lease_ms.value_or(config.read_lease_ms);
   config.heartbeat_ms = options_.heartbeat_ms;
   config.commit_timeout_ms = options_.commit_timeout_ms;
   config.session_timeout_ms = 3000;
@@ -244,6 +251,7 @@ void Cluster::boot(Host& host) {
                     &scheduler_.lane(id, "apply"),
                     &scheduler_.lane(id, "maintenance"),
                     host.format};
+  parts.knows_lease_time = host.read_lease_ms.has_value();
   ImageParts image;
   image.env = process.env.get();
   image.loop = parts.loop;

@@ -56,6 +56,7 @@ class Cluster {
     std::uint64_t cache_size_max = std::uint64_t{256} << 20;
     std::string cache_full = "error";
     int databases_max = node::Config().databases_max;
+    int read_lease_ms = node::Config().read_lease_ms;
   };
   explicit Cluster(Options options);
   ~Cluster();
@@ -88,6 +89,8 @@ class Cluster {
   void install(base::NodeId id, base::Format format) { host(id).format = format; }
   // From its next start on its configuration has this `format_max`.
   void hold_format(base::NodeId id, int format_max) { host(id).format_max = format_max; }
+  // From its next start on its configuration has this `read_lease_ms`. Nothing: it runs a release without that key.
+  void set_read_lease(base::NodeId id, std::optional<int> ms);
   [[nodiscard]] std::string address(base::NodeId id) const;
   // The operator asks node `by`.
   void change_member(base::NodeId by, const node::MemberOrder& order, base::Micros timeout);
@@ -185,6 +188,7 @@ class Cluster {
     int moves = 0;
     base::Format format = base::kFormatKnown;
     int format_max = UINT8_MAX;
+    std::optional<int> read_lease_ms;
     std::vector<node::NodeAddress> nodes;  // as its configuration file says
     bool starting = false;
     std::string error;

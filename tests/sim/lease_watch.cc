@@ -15,6 +15,8 @@ using base::Index;
 using base::Micros;
 using base::NodeId;
 
+void LeaseWatch::allow(Micros time) { longest_ = std::max(longest_, time); }
+
 void LeaseWatch::acknowledged(DatabaseId db, Index index) { require(db, index); }
 
 void LeaseWatch::published(DatabaseId db, Index index) {
@@ -84,7 +86,7 @@ bool LeaseWatch::check(NodeId node) {
 
 void LeaseWatch::check() {
   const Micros now = cluster_.scheduler().now();
-  for (; !recent_.empty() && now - recent_.front().at > node::kReadLeaseWait; recent_.pop_front()) {
+  for (; !recent_.empty() && now - recent_.front().at > node::wait_for_lease(longest_); recent_.pop_front()) {
     const std::uint64_t counted = under_leases_;
     require(recent_.front().db, recent_.front().index);
     under_leases_ = counted;

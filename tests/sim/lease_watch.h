@@ -1,7 +1,7 @@
 // LeaseWatch: the promise of the read level `current` as an invariant (ARCHITECTURE 8, R24). Whoever has a read lease may read at
 // any moment of it. So at each such moment the databases of its node must have
 // - every write that was acknowledged, and
-// - everything that any node has published more than 60 ms ago.
+// - everything that any node has published more than 1.2 lease times ago.
 // That holds for the owner of a node, and for an attached process, whose lease outlives the owner. Caller: cluster.cc.
 #pragma once
 
@@ -20,6 +20,8 @@ class LeaseWatch {
  public:
   explicit LeaseWatch(Cluster& cluster) : cluster_(cluster) {}
 
+  // A node is configured with this lease time.
+  void allow(base::Micros time);
   void acknowledged(base::DatabaseId db, base::Index index);
   void published(base::DatabaseId db, base::Index index);
   // An attached process of that node may read until the node's clock says `until`.
@@ -56,6 +58,7 @@ class LeaseWatch {
   bool check(base::NodeId node);
 
   Cluster& cluster_;
+  base::Micros longest_ = 0;
   Positions required_;
   Positions published_;
   std::deque<Publication> recent_;

@@ -38,6 +38,7 @@ const sim::RunOptions kStorm = {.storm = 60, .steps = 2};
 const sim::RunOptions kStormOfFive = {.nodes = 5, .storm = 60, .steps = 2};
 const sim::RunOptions kStormOfMembers = {.spares = 1, .storm = 60, .steps = 2};
 const sim::RunOptions kStormWithRot = {.rot = true, .storm = 60, .steps = 0};
+const sim::RunOptions kLongLeases = {.storm = 60, .steps = 0, .read_lease_ms = 1500};
 constexpr std::string_view kStale = "stale read";
 
 const PlantedBug kBugs[] = {
@@ -115,6 +116,12 @@ const PlantedBug kBugs[] = {
     {"timer_from_proposal", "an answer waits from the proposal on, and not from the commit", kStorm, kStale},
     {"no_drift_margin", "writes wait no longer than a read lease lasts", kStorm, kStale},
     {"old_member", "one node acknowledges without waiting, as an earlier release does", kStorm, kStale},
+    {"waits_by_own_lease_time", "a node waits by its own read_lease_ms, and not by the agreed one", kLongLeases,
+     kStale},
+    {"new_leader_waits_default", "a new leader waits only for leases of the default time", kLongLeases, kStale},
+    {"lease_time_falls_at_once", "the agreed time falls while longer leases run", kLongLeases, kStale},
+    {"old_member_learns_commits", "an earlier release learns of commits while long leases run", kLongLeases, kStale},
+    {"old_member_gets_votes", "an earlier release is elected while long leases run", kLongLeases, kStale},
     {"attached_from_answer", "an attached process counts its lease from the owner's answer", kStorm, kStale},
     {"attached_absolute_time", "an attached process takes a time of the owner's clock", kStorm, kStale},
     {"frozen_clock", "the clock of a holder stands still while its machine is paused", kStorm, kStale},

@@ -2,6 +2,7 @@
 #include "tests/sim/reader_work.h"
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -78,7 +79,7 @@ void ReaderWork::lend(NodeId id, Micros asked, Micros left) {
 
 // --- the storm ---------------------------------------------------------------------------------------------------------------
 
-void ReaderWork::storm(int faults) {
+void ReaderWork::storm(int faults, int lease_ms) {
   cluster_.log("short faults under readers");
   storms_ = true;
   write_pause_ = (random_.chance(1, 2) ? 10 : 60) * kMillisecond;
@@ -89,6 +90,7 @@ void ReaderWork::storm(int faults) {
   for (int i = 0; i < faults && cluster_.invariants().breach().empty(); ++i) {
     cluster_.run_for(up_to(300 * kMillisecond));
     if (const std::uint64_t kind = random_.below(kFaultKinds); (kinds >> kind & 1) != 0) fault(kind);
+    if (lease_ms > node::Config().read_lease_ms && !reconfigures_ && random_.chance(1, 4)) reconfigure(lease_ms);
   }
   cluster_.run_for(3 * kSecond);  // every fault ends by itself
   storms_ = false;
@@ -228,6 +230,23 @@ void ReaderWork::kill(NodeId id, Micros time) {
   after(time, [this, id] {
     cluster_.scheduler().resume(id);
     cluster_.start(id);
+  });
+}
+
+// One node runs with another lease time or an earlier release for a while. Meanwhile a holder may be cut off.
+void ReaderWork::reconfigure(int lease_ms) {
+  const std::optional<int> choices[] = {std::nullopt, std::nullopt, 50, lease_ms / 2 + 25, lease_ms + 100};
+  const NodeId id = any_node();
+  const std::optional<int> choice = choices[random_.below(std::size(choices))];
+  cluster_.log("storm: node " + std::to_string(id.value) + " gets lease time " + std::to_string(choice.value_or(0)));
+  reconfigures_ = true;
+  cluster_.set_read_lease(id, choice);
+  kill(id, up_to(50 * kMillisecond));
+  if (random_.chance(2, 3)) cut_off({any_node()}, up_to(2 * kSecond));
+  after(kSecond / 2 + up_to(2 * kSecond), [this, id, lease_ms] {
+    cluster_.set_read_lease(id, lease_ms);
+    kill(id, up_to(50 * kMillisecond));
+    after(kSecond, [this] { reconfigures_ = false; });
   });
 }
 

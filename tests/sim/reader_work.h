@@ -1,7 +1,7 @@
 // ReaderWork: applications that read at the level `current`, in owners and in attached processes, on clocks that run up to 9 % fast
 // or slow. tests/sim/lease_watch.h judges their leases. Caller: sim_run.cc. World lane.
 //
-// A read lease lasts 50 ms, and the faults of a run are far apart. So storm() adds many short faults under steady writes.
+// A read lease is short, and the faults of a run are far apart. So storm() adds many short faults under steady writes.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +20,7 @@ class ReaderWork {
   void start();
   void stop() { working_ = false; }
   // On a cluster that has recovered. Afterwards the caller heals it.
-  void storm(int faults);
+  void storm(int faults, int lease_ms);
 
  private:
   void read_some();
@@ -34,6 +34,7 @@ class ReaderWork {
   void lose_entries(base::NodeId leader, base::NodeId origin);
   void damage(base::NodeId id);
   void kill(base::NodeId id, base::Micros time);
+  void reconfigure(int lease_ms);
   void transfer_to(base::NodeId id);
   void change_role(base::NodeId id);
   base::NodeId any_node();
@@ -46,6 +47,7 @@ class ReaderWork {
   base::Random random_;
   bool working_ = true;
   bool storms_ = false;
+  bool reconfigures_ = false;
   base::Micros write_pause_ = 0;
   std::map<base::NodeId, std::int64_t> rates_;  // of the clocks, in millionths
   std::map<base::NodeId, bool> reads_;          // in the storm

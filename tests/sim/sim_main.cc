@@ -22,7 +22,7 @@ using sim::RunResult;
 constexpr const char* kUsage =
     "usage: sim --seed N [--seeds K] [--tasks T] [--nodes n] [--steps m] [--storm m] [--log-sync "
     "immediate|interval_<ms>] "
-    "[--log-keep bytes] [--spares hosts] [--rot] [--old-libraries] [--brief] [--trace]\n";
+    "[--log-keep bytes] [--spares hosts] [--read-lease ms] [--rot] [--old-libraries] [--brief] [--trace]\n";
 constexpr std::uint64_t kSeedsForCases = 50;
 
 struct Search {
@@ -65,6 +65,8 @@ std::optional<Search> parse(int argc, char** argv) {
       options.spares = static_cast<int>(value);
     } else if (name == "--nodes") {
       options.nodes = static_cast<int>(value);
+    } else if (name == "--read-lease") {
+      options.read_lease_ms = static_cast<int>(value);
     } else if (name == "--storm") {
       options.storm = static_cast<int>(value);
     } else if (name == "--steps") {
@@ -83,8 +85,9 @@ void prepare_how_to_repeat(const RunOptions& options) {
   how_to_repeat = "repeat: sim --seed " + std::to_string(options.seed) + " --nodes " + std::to_string(options.nodes) +
                   " --steps " + std::to_string(options.steps) + " --storm " + std::to_string(options.storm) +
                   " --log-sync " + options.log_sync + " --log-keep " + std::to_string(options.log_keep) + " --spares " +
-                  std::to_string(options.spares) + (options.rot ? " --rot" : "") +
-                  (options.old_libraries ? " --old-libraries" : "") + (options.brief ? " --brief" : "") + " --trace\n";
+                  std::to_string(options.spares) + " --read-lease " + std::to_string(options.read_lease_ms) +
+                  (options.rot ? " --rot" : "") + (options.old_libraries ? " --old-libraries" : "") +
+                  (options.brief ? " --brief" : "") + " --trace\n";
 }
 
 void on_abort(int) { std::ignore = ::write(STDERR_FILENO, how_to_repeat.data(), how_to_repeat.size()); }

@@ -76,7 +76,8 @@ class Run {
              .election_timeout_ms = options.storm > 0 ? node::Config().election_timeout_ms : 500,
              .heartbeat_ms = options.storm > 0 ? node::Config().heartbeat_ms : 50,
              .transaction_timeout_ms = kTransactionTimeoutMs,
-             .chain_one_in = kChainOneIn}),
+             .chain_one_in = kChainOneIn,
+             .read_lease_ms = options.read_lease_ms}),
         workload_(cluster_.scheduler().stream(kWorkloadStream)),
         faults_(cluster_.scheduler().stream(kFaultStream)),
         calm_(cluster_.network().options()),
@@ -386,7 +387,7 @@ class Run {
       lossy.wild = rough_.wild;
       cluster_.network().set_options(lossy);
     }
-    readers_.storm(options_.storm);
+    readers_.storm(options_.storm, options_.read_lease_ms);
     heal();
     if (ok() && !(recovers(120 * kSecond) && cluster_.run_until([&] { return cluster_.all_answered(); }, 60 * kSecond)))
       fail("liveness: the cluster does not recover after the storm");

@@ -23,6 +23,7 @@ struct RunOptions {
   std::string log_sync = "immediate";
   // Bytes of log that the nodes keep for each other. A small number makes them copy databases.
   std::uint64_t log_keep = std::uint64_t{1} << 30;
+  int read_lease_ms = 50;  // above that, the storm also restarts nodes with other values and with an earlier release
 };
 struct RunResult {
   std::string failure;  // "" when all invariants held

@@ -12,6 +12,7 @@
 #include "base/text/utc_time.h"
 #include "exec/copy.h"
 #include "node/apply/door.h"
+#include "node/read/lease_counter.h"
 #include "server/backup/answer.h"
 #include "server/backup/cluster_data.h"
 
@@ -350,7 +351,7 @@ Status ClusterRestore::write_shared(const cache::State& shared) {
     for (const cache::SharedEntry& entry : *shard) {
       const std::int64_t* const number = std::get_if<std::int64_t>(&entry->value);
       const bool is_counter = entry->cache.empty() && number != nullptr;
-      if (is_counter && entry->key.starts_with(kOurs)) continue;
+      if (is_counter && (entry->key.starts_with(kOurs) || entry->key == node::kLeaseTimeCounter)) continue;
       const base::Micros ttl =
           entry->expires == 0 ? 0 : std::max<base::Micros>(1, entry->expires - shared.replicated_time());
       sent.emplace_back();

@@ -241,6 +241,8 @@ def wrong_configuration(workspace):
     for key in ("listen_addr_raft", "listen_addr_api"):
         wrong([f'{key}: "nowhere": expected "host:port"'], **{key: "nowhere"})
     wrong(["heartbeat_ms: 500 is more than a third of election_timeout_ms (600)"], heartbeat_ms=500, election_timeout_ms=600)
+    wrong(["read_lease_ms: 49 is outside 50..3000"], read_lease_ms=49)
+    wrong(["read_lease_ms: 600 is more than half of commit_timeout_ms (1000)"], read_lease_ms=600, commit_timeout_ms=1000)
     wrong([":2:"], source="node_id = 1\nnode_id = = 2\n")
     wrong(["expected a string"], source="data_dir = true\n")
     missing = subprocess.run([BIN, "check-config", "-c", "/nowhere.toml"], capture_output=True, text=True, env=host_environment(), check=False)
