@@ -26,6 +26,7 @@ constexpr std::int64_t kGraceMs = client::kGrace / base::kMillisecond;
 constexpr Micros kNewOwnerMax = 10 * base::kSecond;
 // An owner of release 0.4 never answers a request that was replaced, and stops reading a line with 64 unanswered requests.
 constexpr unsigned kReplacedMax = 32;
+constexpr std::size_t kPagesPerCheck = 4096;
 
 base::Error ended() {
   return base::make_error(Code::kLeaseLost,
@@ -95,10 +96,14 @@ class Line final : public vfs::OwnerLine {
       if (commit.outcome.kind == OutcomeKind::kCommitted) commit.digest = digest_after(change, size_);
       return commit;
     }
-    const rpc::Call call{
-        .op = rpc::Op::kJoinGroup, .timeout_ms = ms_until(change.deadline), .request = rpc::encode(change)};
+    const std::uint32_t timeout = ms_until(change.deadline);
+    const std::uint32_t published_in = ms_until(change.published_by());
+    const bool is_long = change.changed.size() > change.tx.patches.size() + kPagesPerCheck;
+    const rpc::Call call{.op = rpc::Op::kJoinGroup,
+                         .timeout_ms = timeout,
+                         .request = is_long ? rpc::encode(folded(change)) : rpc::encode(change)};
     held_ = Held::kNothing;
-    const auto reply = ask_owner(call, ms_until(change.published_by()));
+    const auto reply = ask_owner(call, published_in);
     if (!reply && reply.error().code != Code::kUnknownOutcome) return {{OutcomeKind::kNotApplied, {}, reply.error()}};
     if (!reply && line_ == nullptr) return find_commit(change);
     auto commit = reply ? rpc::decode_commit(*reply) : reply.error();
@@ -175,6 +180,28 @@ class Line final : public vfs::OwnerLine {
     }
     if (++replaced_ % kReplacedMax != 0) line_ = std::move(line);
     return std::nullopt;
+  }
+
+  // The hashes of a long chain would stall the owner's loop, or exceed one request. So the owner checks them in pieces, and each piece
+  // that is right becomes one item with the same effect on the digest. An owner that does not know the call gets all of them.
+  vfs::Change folded(const vfs::Change& change) {
+    vfs::Change out{change.tx, {}, change.alone, change.of_executor, change.others_wait, change.deadline};
+    std::span<const vfs::ChangedPage> rest(change.changed);
+    for (; rest.size() > change.tx.patches.size() + kPagesPerCheck; rest = rest.subspan(kPagesPerCheck)) {
+      const auto piece = rest.first(kPagesPerCheck);
+      const auto reply = ask_owner({.op = rpc::Op::kCheckPages, .request = rpc::encode_changed(piece)},
+                                   std::max(kEndMs, ms_until(change.deadline)));
+      const auto is_right = reply ? rpc::decode_number(*reply) : reply.error();
+      if (!is_right) break;
+      if (*is_right == 0) {
+        out.changed.insert(out.changed.end(), piece.begin(), piece.end());
+        continue;
+      }
+      vfs::ChangedPage& item = out.changed.emplace_back(piece.front());
+      for (const vfs::ChangedPage& page : piece.subspan(1)) item.after ^= page.before ^ page.after;
+    }
+    out.changed.insert(out.changed.end(), rest.begin(), rest.end());
+    return out;
   }
 
   // R16: the owner has ended with the commit. Once the next one has a lease and has published what came before it, the

@@ -101,11 +101,9 @@ class DatabaseImage {
   // discards them. Call it while nothing is to be published, and only after `done` of the call before.
   // `done` gets how many parts of that chain are staged. A part other than the next one is ignored.
   // kBusy: try again. After any other error nothing is staged, and publish() does all the work.
-  virtual void stage(const base::SharedBytes& /*part*/, const StageDone& done) {
-    done(base::make_error(base::Code::kRefused, "this image stages nothing"));
-  }
+  virtual void stage(const base::SharedBytes& part, const StageDone& done) = 0;
   // Discards what is staged, and frees its space. Not while stage() runs.
-  virtual void unstage() {}
+  virtual void unstage() = 0;
   // Makes everything that is applied durable in SQLite's own files,
   // and records it as base (ARCHITECTURE 7). `done` gets the new base.
   // The caller guarantees that the log is durable up to the applied index, and that it stays so until `done`.

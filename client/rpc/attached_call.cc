@@ -42,7 +42,7 @@ Result<WriteBegun> decode_write_begun(base::ByteView bytes) {
   return begun;
 }
 
-base::Bytes encode_commit(const pages::Tx& tx, const std::vector<vfs::ChangedPage>& changed) {
+base::Bytes encode_changed(std::span<const vfs::ChangedPage> changed) {
   Writer out;
   out.u32(static_cast<std::uint32_t>(changed.size()));
   for (const vfs::ChangedPage& page : changed) {
@@ -50,23 +50,30 @@ base::Bytes encode_commit(const pages::Tx& tx, const std::vector<vfs::ChangedPag
     out.u64(page.before);
     out.u64(page.after);
   }
+  return out.take();
+}
+
+Result<std::vector<vfs::ChangedPage>> read_changed(Reader& in) {
+  const std::size_t count = in.u32();
+  if (!in.ok() || count > in.remaining() / kChangedPageSize) return malformed();
+  std::vector<vfs::ChangedPage> changed(count);
+  for (vfs::ChangedPage& page : changed) page = {in.u32(), in.u64(), in.u64()};
+  return changed;
+}
+
+base::Bytes encode_commit(const pages::Tx& tx, const std::vector<vfs::ChangedPage>& changed) {
+  Writer out;
+  out.buffer() = encode_changed(changed);
   out.raw(pages::encode(tx));
   return out.take();
 }
 
 Result<AttachedCommit> decode_attached_commit(base::ByteView bytes) {
   Reader in(bytes);
-  AttachedCommit commit;
-  const std::size_t count = in.u32();
-  if (count > in.remaining() / kChangedPageSize) return malformed();
-  commit.changed.resize(count);
-  for (vfs::ChangedPage& page : commit.changed) {
-    page.page = in.u32();
-    page.before = in.u64();
-    page.after = in.u64();
-  }
-  if (!in.ok()) return malformed();
+  HQL_ASSIGN(changed, read_changed(in));
   HQL_ASSIGN(tx, pages::decode_tx(in.raw(in.remaining())));
+  AttachedCommit commit;
+  commit.changed = std::move(changed);
   commit.tx = std::move(tx);
   return commit;
 }

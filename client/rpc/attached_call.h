@@ -52,6 +52,9 @@ struct AttachedCommit {
 };
 base::Bytes encode_commit(const pages::Tx& tx, const std::vector<vfs::ChangedPage>& changed);
 base::Result<AttachedCommit> decode_attached_commit(base::ByteView bytes);
+// The list with which a commit begins. The reader stops behind it.
+base::Bytes encode_changed(std::span<const vfs::ChangedPage> changed);
+base::Result<std::vector<vfs::ChangedPage>> read_changed(base::Reader& in);
 
 base::Bytes encode(const vfs::Outcome& outcome);
 base::Result<vfs::Outcome> decode_outcome(base::ByteView bytes);

@@ -28,6 +28,14 @@ bool spends_busy_timeout(const vfs::LockRequest& request) {
   return !request.reserves && request.patience > base::kSecond;
 }
 
+// Whether the patches were made on the committed images of these pages (R11).
+Result<Bytes> check_pages(vfs::Database& database, base::ByteView list) {
+  base::Reader in(list);
+  HQL_ASSIGN(changed, rpc::read_changed(in));
+  const auto is_right = [&](const vfs::ChangedPage& page) { return page.before == database.page_hash(page.page); };
+  return rpc::encode_number(in.at_end() && std::all_of(changed.begin(), changed.end(), is_right) ? 1 : 0);
+}
+
 base::Error left_to_next_node() {
   return base::make_error(Code::kBusy, "the node is stopping; the next one will take this write");
 }
@@ -94,6 +102,10 @@ void AttachedWriters::serve(std::uint64_t line, rpc::Call call, Answered done) {
   }
   if (const auto doomed = writer->doomed()) return done(*doomed);
   if (call.op == rpc::Op::kNewOrigin) return done(rpc::encode(node_.new_origin(writer->database.params().id)));
+  if (call.op == rpc::Op::kCheckPages) {
+    writer->next_part_by = node_.now() + kNextPartWithin;
+    return done(check_pages(writer->database, call.request));
+  }
   if (call.op != rpc::Op::kPart)
     return writer->old ? serve_old_library(writer, call, std::move(done)) : done(no_write());
   auto part = pages::decode_tx_part(call.request);

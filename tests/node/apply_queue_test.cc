@@ -34,6 +34,8 @@ class HeldImage final : public pages::DatabaseImage {
     ids.push_back(job.id);
     answers.push_back(std::move(done));
   }
+  void stage(const base::SharedBytes&, const pages::StageDone&) override {}
+  void unstage() override {}
   void sync_point(std::function<void(base::Result<LogId>)>) override {}
   void checkpoint(std::function<void(Status)>) override {}
   void view(std::function<void(base::Result<std::shared_ptr<pages::PageView>>)>) override {}

@@ -107,7 +107,7 @@ bool DatabaseImpl::await_group(Connection&, std::uint64_t group, base::Micros de
 
 // So a full disk refuses a transaction, and does not hit one that is committed.
 base::Status DatabaseImpl::promise_room(const Change& change, bool may_block) {
-  std::size_t last = change.changed.size() + 1;
+  std::size_t last = change.page_count() + 1;
   {
     const base::MutexLock lock(mutex_);
     HQL_TRY(usable());

@@ -46,7 +46,7 @@ base::Status Group::add(Change change, std::uint64_t digest_after, Done done) {
   requests.insert(requests.end(), change.tx.requests.begin(), change.tx.requests.end());
   // From here on nothing throws, so the group has all of the transaction or none.
   members.push_back({digest_after, std::move(done)});
-  frames = header.part_count > 0 ? change.changed.size() : next->pages.size();
+  frames = header.part_count > 0 ? change.page_count() : next->pages.size();
   layer = std::move(next);
   bytes = size;
   others_wait = change.others_wait;

@@ -1,6 +1,7 @@
 // What a writing connection and the pipeline of its database tell each other (ARCHITECTURE 5.3). Value types, any thread.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -71,7 +72,11 @@ struct Change {
   bool others_wait = false;          // in the queue of an attached library of an earlier release
   base::Micros deadline = 0;         // for the outcome
 
-  // Until when its publication may last: the parts of a chain are read from the log again.
+  // In a chain one item of `changed` may stand for many pages (ext/owner_line.cc).
+  [[nodiscard]] std::size_t page_count() const {
+    return tx.header.part_count > 0 ? std::max<std::size_t>(tx.header.patch_count, changed.size()) : changed.size();
+  }
+  // Until when its publication may last, if its parts are not staged.
   [[nodiscard]] base::Micros published_by() const { return deadline + tx.header.part_count * base::kSecond / 4; }
 };
 

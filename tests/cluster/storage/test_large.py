@@ -6,8 +6,10 @@ import signal
 import sys
 import threading
 
+import pytest
+
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, read_plain, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, STEADY, Cluster, read_plain, rotting, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import api  # noqa: E402
 from harness.http_client import ask as ask_http  # noqa: E402
@@ -173,6 +175,28 @@ def served_while_frames_are_written(workspace):
         cluster.kill()
 
 
+def long_chain_of_an_attached_process(workspace):
+    """Its page hashes reach the node in pieces. A rotten page among them is still found (R11)."""
+    server = Cluster(workspace, 1, STEADY + "scrub_interval_ms = 0\n").start().wait_healthy().servers[0]
+    writer = Python(workspace.path, errors=os.path.join(workspace.path, "host.err"))
+    try:
+        writer.ask("SELECT hql_start(?)", server.config)
+        writer.open("big", "file:big.db?vfs=hiqlite&page_size=512")
+        writer.ask("CREATE TABLE t AS WITH c(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM c LIMIT 14000) "
+                   "SELECT 'row ' || i || '.' name, zeroblob(400) v FROM c", on="big")
+        writer.ask("UPDATE t SET v = randomblob(400)", on="big")
+        assert read_plain(server.file("big.db"), "SELECT count(DISTINCT v) FROM t") == ["14000"]
+        wait_until(lambda: writer.ask("PRAGMA wal_checkpoint(TRUNCATE)", on="big")[0][0] == 0, "a checkpoint")
+        with rotting(server.file("big.db")) as file:
+            file.seek(file.read().index(b"row 5000."))
+            file.write(b"rot")
+        with pytest.raises(Refused, match="HQL_DIVERGED"):
+            writer.ask("UPDATE t SET v = randomblob(400)", on="big")
+    finally:
+        writer.kill()
+        server.kill()
+
+
 def fresh_read_waits_only_for_its_database(workspace):
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     leader, follower = cluster.leader(), cluster.followers()[0]
@@ -188,4 +212,5 @@ def fresh_read_waits_only_for_its_database(workspace):
     cluster.kill()
 
 
-SCENES = scenes(served_while_frames_are_written, fresh_read_waits_only_for_its_database, slow=(ended_in_the_middle,), soak=(any_size,))
+SCENES = scenes(served_while_frames_are_written, fresh_read_waits_only_for_its_database, long_chain_of_an_attached_process,
+                slow=(ended_in_the_middle,), soak=(any_size,))
