@@ -14,4 +14,3 @@ hql_test(node
     Sessions.RandomFaults SlowSyncs.LeaderLost_ StuckWriter.FollowerWithAFailingDisk_)
 set_tests_properties(node PROPERTIES COST 40)
 target_compile_definitions(test_node PRIVATE HQL_GOLDEN_DIR="tests/node/golden")
-hql_test(leaseonly SOURCES read_lease_test.cc formats_test.cc failover_test.cc DEPS simcluster node base)

@@ -42,8 +42,8 @@ def measure(stack, role, lease_ms):
     leader.execute("CREATE TABLE t(x)", db="app.db")
     wait_until(lambda: all(server.status()["read_lease_ms"] == lease_ms for server in cluster.servers), "the lease time")
     far = leader if role == "leader" else third
-    reader = stack.enter_context(Machine(workspace, "reader", far)).start(PYTHON, "-c", PROGRAM)
-    writer = stack.enter_context(Machine(workspace, "writer", leader)).start(PYTHON, "-c", PROGRAM)
+    reader = stack.enter_context(Machine(workspace, "reader", far)).start(PYTHON, "-c", PROGRAM, db="app.db=app.db")
+    writer = stack.enter_context(Machine(workspace, "writer", leader)).start(PYTHON, "-c", PROGRAM, db="app.db=app.db")
     ask(reader, "0 nothing")
     ask(writer, "0 nothing")
     links.farther_s = {far.node_id: ONE_WAY_S}
