@@ -50,8 +50,9 @@ print(os.getpid(), file=open({flag!r} + ".pid", "w"), flush=True)
 # For each line of its input: a thread that writes to this database, with the busy timeout of most drivers, until it succeeds.
 SITE = """
 import sqlite3, sys, threading
+sqlite3.connect("app.db").close()  # it loads the VFS
 def visit(name):
-    db = sqlite3.connect(name, isolation_level=None, timeout=5)
+    db = sqlite3.connect(f"file:{name}?vfs=hiqlite", uri=True, isolation_level=None, timeout=5)
     while True:
         try:
             return db.execute("INSERT INTO visit VALUES (1)")
@@ -160,13 +161,13 @@ class World(contextlib.ExitStack):
         cluster = Cluster(workspace, nodes, settings, default_limits).start().wait_healthy()
         self.threads = self.enter_context(concurrent.futures.ThreadPoolExecutor(32))
         self.machines = [self.enter_context(Machine(workspace, f"m{each.node_id}", each)) for each in (cluster.leader(), *cluster.followers())]
-        folders = [self.enter_context(Machine(workspace, f"site{each.node_id}", each)) for each in cluster.servers]
-        self.sites = [folder.start(PYTHON, "-c", SITE, db="*.db") for folder in folders]
+        self.sites = [machine.start(PYTHON, "-c", SITE) for machine in self.machines]
 
     def begin(self, place, name, way, argument):
         """Returns when the transaction has the write lock, and every site wants it."""
         case = Case(self, self.machines[place], f"{name}{place}")
-        case.machine.server.execute(f"CREATE TABLE visit(x); CREATE TABLE t AS SELECT '{case.flag}' AS flag, 0 AS n", db=case.database)
+        for sql in ("CREATE TABLE visit(x)", f"CREATE TABLE t AS SELECT '{case.flag}' AS flag, 0 AS n"):
+            case.machine.server.execute(sql, db=case.database)
         case.outcome = self.threads.submit(way, case, argument)
         self.callback(lambda: os.path.exists(case.flag) and os.remove(case.flag))
         wait_until(case.holds, f"{case.name} to have the write lock")
