@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstdio>
 #include <system_error>
@@ -25,6 +26,8 @@ namespace {
 
 constexpr std::size_t kIoChunkMax = std::size_t{1} << 30;  // one pread or pwrite; Linux itself stops at 2 GiB - 4 KiB
 constexpr std::uint64_t kOffsetMax = static_cast<std::uint64_t>(INT64_MAX);
+constexpr std::uint64_t kWritebackFrom = std::uint64_t{128} << 20;  // bytes written since the last sync
+constexpr std::uint64_t kWritebackStep = std::uint64_t{8} << 20;
 
 Code code_of(int error_number) {
   switch (error_number) {
@@ -110,13 +113,15 @@ class PosixFile final : public File {
       if (put == 0) return failed_io(EIO, "write", path_);
       done += static_cast<std::size_t>(put);
     }
-    return ok();
+    return pace_writeback(bytes.size());
   }
 
   Status sync() override {
     if (const auto fault = HQL_FAULT_POINT("env.sync")) {
       return sync_failed(fault->error("sync " + path_));
     }
+    if (writeback_error_ != 0) return sync_failed(failed_io(writeback_error_, "sync", path_));
+    unsynced_ = 0;
     if (::fdatasync(fd_) != 0) return sync_failed(failed_io(errno, "sync", path_));
     return ok();
   }
@@ -145,8 +150,22 @@ class PosixFile final : public File {
   }
 
  private:
+  // A large file, such as a backup's copy, goes to the disk while it is written.
+  // Else the system writes gigabytes at once, and a sync of the log waits for them.
+  Status pace_writeback(std::uint64_t written) {
+    const std::uint64_t before = unsynced_.fetch_add(written);
+    if (before < kWritebackFrom || before % kWritebackStep + written < kWritebackStep) return ok();
+    if (::sync_file_range(fd_, 0, 0, SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE) == 0) return ok();
+    const bool is_unsupported = errno == ENOSYS || errno == EPERM || errno == EINVAL || errno == ESPIPE;
+    if (is_unsupported) return ok();
+    writeback_error_ = errno;
+    return sync_failed(failed_io(writeback_error_, "write", path_));
+  }
+
   const int fd_;
   const std::string path_;
+  std::atomic<std::uint64_t> unsynced_{0};
+  std::atomic<int> writeback_error_{0};  // the system reports it only once, so sync() repeats it (R13)
 };
 
 Micros micros_of(clockid_t clock) {

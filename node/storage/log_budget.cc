@@ -15,7 +15,7 @@ using base::Index;
 constexpr std::uint64_t kMiB = std::uint64_t{1} << 20;
 constexpr std::uint64_t kPoints = 16;  // so exactly the log is cut to its budget
 constexpr std::uint64_t kPointsApartMax = kMiB;
-constexpr std::uint64_t kFloorStep = 128 * kMiB;
+constexpr std::uint64_t kFloorStep = 64 * kMiB;
 
 // The rest of the volume is for the databases to grow, for their -wal files, for backups and for snapshots.
 constexpr std::uint64_t kVolumeShares = 3;

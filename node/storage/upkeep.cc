@@ -29,6 +29,9 @@ constexpr Micros kSyncIdle = base::kSecond;
 constexpr Micros kFillPause = 3;                  // zero-filling rests this many times as long as it worked
 constexpr Micros kSpaceRetry = base::kSecond;     // how often a full log asks the disk for space
 constexpr Micros kRoundMax = 60 * base::kSecond;  // a round waits so long for the applier
+// Between two steps, log compaction leaves the disk to the appends for this many times as long as it worked.
+constexpr Micros kTrimPause = 3;
+constexpr Micros kTrimPauseMax = base::kSecond;
 
 }  // namespace
 
@@ -308,15 +311,17 @@ void Upkeep::abandon(const base::Error& why) {
 // --- the floor ---------------------------------------------------------------------------------------------------------------
 
 void Upkeep::trim() {
-  if (trimming_ || !driver_.has_core()) return;
+  if (trimming_ || !driver_.has_core() || (site_.now() < trim_at_ && !outgrown())) return;
   const bool alone = !meta_.get().others && !site_.config.backup_continuous && !budget_.followed();
   if (alone && log_.bytes() <= std::min(4 * site_.config.wal_size, budget_.volume_share())) return;
   const Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
   if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return;
   if (!has_recorded_ && !files_hold_catalogue()) return;
   trimming_ = true;
-  move_floor(budget_.next_floor(meta_.get().floor.at.index, floor), [this](const Status& moved) {
+  const Index step = budget_.next_floor(meta_.get().floor.at.index, floor);
+  move_floor(step, [this, is_last = step == floor, began = site_.now()](const Status& moved) {
     trimming_ = false;
+    trim_at_ = is_last ? 0 : site_.now() + std::min(kTrimPauseMax, (site_.now() - began) * kTrimPause);
     if (!moved) site_.events.add("error", "compacting the log: " + base::to_string(moved.error()));
   });
 }
@@ -374,14 +379,17 @@ void Upkeep::compact(std::uint64_t keep, Index read, IndexDone done) {
     if (!synced) return done(synced);
     if (site_.life.over()) return done(site_.life.end() ? *site_.life.end() : hub_.unavailable());
     const std::uint64_t last = databases_.ledger().at().index.value;
-    const Index wanted = std::min({floor_max(), held_by_all(), read, Index{last - std::min(keep, last)}});
-    move_floor(wanted, [this, done](const Status& status) {
-      if (status) {
-        done(meta_.get().floor.at.index);
-      } else {
-        done(status.error());
-      }
-    });
+    compact_in_steps(std::min({floor_max(), held_by_all(), read, Index{last - std::min(keep, last)}}), done);
+  });
+}
+
+void Upkeep::compact_in_steps(Index wanted, const IndexDone& done) {
+  const Index step = budget_.next_floor(meta_.get().floor.at.index, wanted);
+  move_floor(step, [this, wanted, step, done](const Status& status) {
+    if (!status) return done(status.error());
+    const Index floor = meta_.get().floor.at.index;
+    if (step == wanted || floor < step || site_.life.over()) return done(floor);
+    compact_in_steps(std::min(wanted, floor_max()), done);
   });
 }
 

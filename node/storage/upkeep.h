@@ -76,6 +76,7 @@ class Upkeep {
   // The last entry that every member has.
   [[nodiscard]] base::Index held_by_all() const;
   void move_floor(base::Index index, std::function<void(base::Status)> done);
+  void compact_in_steps(base::Index wanted, const IndexDone& done);
   void prepare_segments();
   void prepare_slice();
 
@@ -93,6 +94,7 @@ class Upkeep {
 
   // The floor.
   bool trimming_ = false;
+  base::Micros trim_at_ = 0;   // the next step is not before this time
   bool has_recorded_ = false;  // a catalogue, since the start
   base::Index shared_loaded_;  // the file from which the start read the shared state; 0: none
   bool measuring_ = false;

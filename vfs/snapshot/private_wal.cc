@@ -7,8 +7,10 @@
 #include <algorithm>
 #include <atomic>
 #include <cerrno>
+#include <chrono>
 #include <cstdlib>
 #include <cstring>
+#include <thread>
 #include <utility>
 
 #include "base/fault.h"
@@ -19,9 +21,20 @@ namespace vfs {
 namespace {
 
 constexpr std::size_t kImagesKeptMax = 8;  // buffers that stay for the next transaction
+constexpr off_t kFreeStep = off_t{32} << 20;
 
 // No two headers of a process have the same salt. So sqlite3_snapshot_open() refuses a snapshot of another state.
 std::atomic<std::uint64_t> salts{0};
+
+// To free gigabytes at once keeps a disk with online discard busy for seconds, and every sync of the log waits.
+// So this frees a step at a time, and then rests as long as the step took. close() frees what is left.
+void shrink_in_steps(int fd) {
+  for (off_t size = ::lseek(fd, 0, SEEK_END) - kFreeStep; size > 0; size -= kFreeStep) {
+    const auto began = std::chrono::steady_clock::now();
+    if (::ftruncate(fd, size) != 0) return;
+    std::this_thread::sleep_for(std::chrono::steady_clock::now() - began);
+  }
+}
 
 }  // namespace
 
@@ -110,8 +123,10 @@ void PrivateWal::clear() {
   if (!std::exchange(written_, false)) return;
   index().set_backfilled(last_frame());
   if (images_.size() > kImagesKeptMax) images_ = {};
-  if (fd_ >= 0) ::close(std::exchange(fd_, -1));
   writeback_ = {};
+  if (fd_ < 0) return;
+  shrink_in_steps(fd_);
+  ::close(std::exchange(fd_, -1));
 }
 
 }  // namespace vfs

@@ -25,6 +25,14 @@ REPORT_S = 20
 COMPACTED_BYTES = 1280 * MIB  # log_keep and some segments
 
 
+def remove_gently(path):
+    """The nodes share the operator's disk. With online discard, freeing gigabytes at once would stall their syncs."""
+    for size in reversed(range(32 * MIB, path.stat().st_size, 32 * MIB)):
+        os.truncate(path, size)
+        time.sleep(0.03)
+    path.unlink()
+
+
 def database_of(path):
     return path.replace("/", "--")
 
@@ -180,7 +188,7 @@ class Deployment:
     def adopt(self):
         self.launch("--import", "--", "true")
         for original in self.operator.glob(f"{self.pattern}.before-hiqlite"):
-            original.unlink()
+            remove_gently(original)
         self.settle()
 
     def on_each_file(self, sql):
