@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "base/log.h"
 #include "base/planted_bug.h"
 
 namespace node {
@@ -46,6 +47,7 @@ void StuckWriters::doom_if_overdue(base::DatabaseId db, const std::string& name,
   if (!image.doom_overdue_writer(overdue, base::make_error(base::Code::kLeaseLost, what + "; it was not applied")))
     return;
   site_.events.add("doomed", what);
+  base::log_warn(what + "; it has lost the write lock");
   // Every other transaction has lost the write lock, and the next one may use the lease already.
   if (image.status().doomed_since != 0 && !PLANTED_BUG("stuck_keeps_lease")) databases_.leases().forsake(db);
 }

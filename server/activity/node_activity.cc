@@ -1,16 +1,13 @@
 // See node_activity.h.
 #include "server/activity/node_activity.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <nlohmann/json.hpp>
 
 #include "base/checksum.h"
 #include "base/log.h"
-#include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
 #include "exec/request.h"
 #include "server/activity/slow_log.h"
@@ -58,18 +55,6 @@ std::string held_for(const ActivityRow& row) {
   return process_text(row.client) + ", for " + age + "; hql_cancel('" + to_string(row.id) + "') ends its transaction";
 }
 
-// False: it is stopped or gone, or in a namespace that this process cannot see.
-bool process_runs(std::uint32_t pid) {
-  const int fd = base::open_tracked(("/proc/" + std::to_string(pid) + "/stat").c_str(), O_RDONLY);
-  if (fd < 0) return false;
-  std::array<char, 64> head{};  // pid (name) state
-  const ssize_t size = ::read(fd, head.data(), head.size());
-  base::close_tracked(fd);
-  std::string_view text(head.data(), size > 0 ? static_cast<std::size_t>(size) : 0);
-  text.remove_prefix(text.rfind(')') + 1);
-  return text.starts_with(" R") || text.starts_with(" S") || text.starts_with(" D");
-}
-
 }  // namespace
 
 // A row, and how to cancel it.
@@ -81,6 +66,7 @@ struct NodeActivity::Entry {
   vfs::ActivitySlot* shared = nullptr;  // of an attached process
   base::Origin request = {};
   Micros worked = 0;
+  std::uint32_t thread = 0;
   bool ends_by_itself = false;
 };
 
@@ -179,6 +165,7 @@ void NodeActivity::add_slot(Survey& found, vfs::SlotView view, vfs::Client clien
                       std::move(view.sql)},
               .shared = shared,
               .worked = view.worked,
+              .thread = view.thread,
               .ends_by_itself = view.ends_by_itself};
   const auto lock = found.locks.find(view.database);
   if (lock != found.locks.end() && lock->second.name.ticket == view.ticket && view.ticket != 0) {
@@ -347,11 +334,13 @@ void NodeActivity::warn_of(const std::vector<const Entry*>& blockers) {
 }
 
 // An attached process may have no thread that samples its work.
-void NodeActivity::note_work(const Entry& holder) {
+void NodeActivity::note_work(const Entry& holder, BusyThread& thread) {
   const std::uint64_t line = holder.lock->name.line;
-  const bool works = holder.ends_by_itself && line != 0 && process_runs(lines_.pid(line));
+  const std::uint32_t pid = line != 0 ? lines_.pid(line) : static_cast<std::uint32_t>(::getpid());
+  const Micros age = holder.row.age;
+  const bool works = holder.ends_by_itself && line != 0 && process_runs(pid);
   if (const auto database = images_.find(holder.row.database))
-    database->note_work(*holder.lock, works ? holder.row.age : std::min(holder.worked, holder.row.age));
+    database->note_work(*holder.lock, works ? age : thread.sample(pid, holder.thread, age, holder.worked));
 }
 
 // Much cheaper than survey() while many requests wait.
@@ -378,12 +367,14 @@ std::map<std::string, std::string> NodeActivity::look() {
     if (entry.row.state == "waiting") wanted.insert(entry.row.database);
   std::map<std::string, std::string> holders;
   std::vector<const Entry*> blockers;
+  auto threads_before = std::exchange(threads_, {});
   for (const Entry& entry : entries) {
     if (entry.row.age < kNamedAfter) continue;
     // A commit frees the lock of its node, but keeps the write lease from the other nodes.
     if (entry.row.state == "committing") holders.try_emplace(entry.row.database, vfs::kHeldBy + held_for(entry.row));
     if (!entry.lock) continue;
-    note_work(entry);
+    const std::pair transaction(entry.row.id.number, entry.lock->since);
+    note_work(entry, threads_.emplace(transaction, threads_before[transaction]).first->second);
     holders[entry.row.database] = vfs::kHeldBy + held_for(entry.row);
     const bool blocks =
         entry.lock->wanted || wanted.contains(entry.row.database) || warned_.contains(entry.row.id.number);

@@ -9,10 +9,12 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/mutex.h"
 #include "node/node.h"
+#include "server/activity/process_state.h"
 #include "server/activity/rows.h"
 #include "vfs/activity/board.h"
 #include "vfs/image/images.h"
@@ -82,7 +84,7 @@ class NodeActivity {
   void add_unnamed(Survey& found);
   std::map<std::string, vfs::LockHolder> lock_holders();
   void look_for_old_readers();
-  void note_work(const Entry& holder);
+  void note_work(const Entry& holder, BusyThread& thread);
   void warn_of(const std::vector<const Entry*>& blockers);
   [[nodiscard]] bool has_old_writer(base::Micros now);
   Cancel cancel_request(const Entry& entry);
@@ -98,6 +100,8 @@ class NodeActivity {
   std::map<std::string, std::map<vfs::OldReader, base::Micros>> old_readers_;  // since when
   base::Micros readers_looked_at_ = 0;
   std::set<std::uint64_t> warned_;  // ids
+  // By the id of a holder of a write lock, and the time at which it got the lock.
+  std::map<std::pair<std::uint64_t, base::Micros>, BusyThread> threads_;
   mutable base::Mutex mutex_;
   std::vector<std::string> blocked_writers_ GUARDED_BY(mutex_);
 };

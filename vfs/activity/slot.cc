@@ -62,7 +62,8 @@ std::optional<SlotView> ActivitySlot::read() const {
                 .request = request.load(),
                 .database = racy_copy(database, kDatabaseMax),
                 .sql = racy_copy(sql, std::min<std::size_t>(sql_size.load(), kSqlMax))};
-  if (!view.of_executor) view.worked = static_cast<base::Micros>(view.request);
+  if (!view.of_executor) view.worked = static_cast<base::Micros>(view.request & kWorkedMask);
+  if (!view.of_executor && !view.served) view.thread = static_cast<std::uint32_t>(view.request >> kThreadShift);
   std::atomic_thread_fence(std::memory_order_acquire);
   if (version_before % 2 != 0 || version.load() != version_before) view.sql.clear();
   if (state.load() >> kIdShift != view.id) return std::nullopt;

@@ -38,6 +38,7 @@ struct SlotView {
   std::uint64_t ticket = 0;
   std::uint64_t request = 0;
   base::Micros worked = 0;
+  std::uint32_t thread = 0;  // that began the write transaction; 0: unknown
   std::string database;
   std::string sql;  // with its values
   Client client;    // of a served statement; without a pid: the process of the slot
@@ -53,6 +54,8 @@ struct alignas(64) ActivitySlot {
   static constexpr std::uint64_t kOfExecutor = 32;
   static constexpr std::uint64_t kEndsByItself = 64;
   static constexpr int kIdShift = 8;
+  static constexpr int kThreadShift = 42;  // a thread id has at most 22 bits
+  static constexpr std::uint64_t kWorkedMask = (std::uint64_t{1} << kThreadShift) - 1;
 
   std::atomic<std::uint64_t>
       state;  // id, flags and phase in one word, so that a cancel and a commit exclude each other
@@ -65,7 +68,7 @@ struct alignas(64) ActivitySlot {
   char sql[kSqlMax];
   char database[kDatabaseMax];
 
-  // Microseconds (work_meter.h). The layout has no free word, and only an executor has a request.
+  // The thread id, and below it microseconds (work_meter.h). The layout has no free word, and only an executor has a request.
   std::atomic<std::uint64_t>& worked() { return request; }
   // The write transaction ends without another call of the application.
   [[nodiscard]] bool ends_by_itself() const;

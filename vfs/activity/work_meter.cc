@@ -1,6 +1,9 @@
 // See work_meter.h.
 #include "vfs/activity/work_meter.h"
 
+#include <sys/syscall.h>
+#include <unistd.h>
+
 #include <algorithm>
 #include <ctime>
 #include <functional>
@@ -95,7 +98,8 @@ void WorkMeter::begin(ActivitySlot& slot, sqlite3* db) {
   began_.store(paged_at_, std::memory_order_relaxed);
   counted_until_.store(paged_at_, std::memory_order_relaxed);
   db_.store(db, std::memory_order_relaxed);
-  slot.worked().store(0, std::memory_order_relaxed);
+  const auto thread = static_cast<std::uint64_t>(::syscall(SYS_gettid));
+  slot.worked().store(thread << ActivitySlot::kThreadShift, std::memory_order_relaxed);
   slot_.store(&slot, std::memory_order_release);
   needs_sampler_ = board_.is_shared();  // the node samples its own process
   kind_ == Kind::kProgram ? note_sql() : start_sampler();
@@ -128,7 +132,8 @@ void WorkMeter::add(ActivitySlot& slot, base::Micros from, base::Micros to) {
 
 void WorkMeter::reset_idle_time(ActivitySlot& slot, base::Micros now) {
   counted_until_.store(now);
-  slot.worked().store(static_cast<std::uint64_t>(std::max<base::Micros>(0, now - began_)));
+  const std::uint64_t thread = slot.worked() & ~ActivitySlot::kWorkedMask;
+  slot.worked().store(thread | static_cast<std::uint64_t>(std::max<base::Micros>(0, now - began_)));
 }
 
 void WorkMeter::count_page() {

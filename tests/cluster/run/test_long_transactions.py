@@ -35,8 +35,8 @@ int sqlite3_hold_init(sqlite3* db, char** error, const sqlite3_api_routines* api
 }
 """
 PRELUDE = """
-import os, sqlite3, time
-db = sqlite3.connect({database!r}, isolation_level=None, timeout=120)
+import os, sqlite3, threading, time
+db = sqlite3.connect({database!r}, isolation_level=None, timeout=120, check_same_thread=False)
 db.enable_load_extension(True)
 db.load_extension({extension!r})
 run = db.execute
@@ -45,6 +45,9 @@ def repeat(sql):
     while os.path.exists({flag!r}):
         if sql: run(sql).fetchall()
         time.sleep(0.2)  # tidy: allow(sleep) the pause is the subject
+def spin(sql):
+    open({flag!r}, "w").close()
+    while os.path.exists({flag!r}): run(sql) if sql else sum(range(9999))
 print(os.getpid(), file=open({flag!r} + ".pid", "w"), flush=True)
 """
 # For each line of its input: a thread that writes to this database, with the busy timeout of most drivers, until it succeeds.
@@ -201,6 +204,17 @@ def working_transactions_commit(workspace):
         batches.commits()
 
 
+def work_in_the_page_cache_is_not_idle(workspace):
+    """No page is read or written. A busy thread counts only if the transaction is its own."""
+    in_thread = "def work(): {}\nthread = threading.Thread(target=work); thread.start(); thread.join()\n"
+    loop = BEGUN + "spin('UPDATE t SET n = n + 1'); run('COMMIT')"
+    with World(workspace, 1, LIMIT) as world:
+        cases = [world.begin(0, "main", Case.program, loop), world.begin(0, "thread", Case.program, in_thread.format(loop))]
+        world.begin(0, "other", Case.program, BEGUN + "\n" + in_thread.format("spin('')") + "run('COMMIT')").loses_the_lock()
+        for case in cases:
+            case.commits()
+
+
 def forgotten_transactions_lose_the_lock(workspace):
     with World(workspace, 1, LIMIT) as world:
         cases = [world.begin(0, *each) for each in (
@@ -238,5 +252,6 @@ def ten_minutes_with_the_defaults(workspace):
             case.commits()
 
 
-SCENES = scenes(slow=(working_transactions_commit, forgotten_transactions_lose_the_lock, limit_of_the_age_ends_work_too),
+SCENES = scenes(slow=(working_transactions_commit, work_in_the_page_cache_is_not_idle,
+                      forgotten_transactions_lose_the_lock, limit_of_the_age_ends_work_too),
                 soak=(ten_minutes_with_the_defaults,))
