@@ -133,12 +133,13 @@ def scrub_goes_on_after_a_restart(workspace):
         with open(position, "rb") as file:
             return int.from_bytes(file.read()[8:12], "little")
 
-    server.execute("CREATE TABLE t AS SELECT zeroblob(5000000)")
+    server.execute("CREATE TABLE t AS SELECT zeroblob(20000000)")  # a start reads a small file anyway
     server.stop()
-    server.start().stop()  # this stop leaves no -wal
+    server.start()  # while the node is down, a write would change the ctime, and the start would read all pages
     with rotting(server.file()) as file:
         file.seek(2_500_000)
         file.write(b"rot")
+    server.stop()
     with open(position, "wb") as file:
         file.write(b"not a position, and too long")
     for page, end in ((257, server.stop), (513, server.kill)):
