@@ -27,7 +27,7 @@ base::Status DatabaseImpl::lock_for_staging() {
   base::MutexLock lock(mutex_);
   HQL_TRY(usable());
   if (old_library_.open) return base::make_error(base::Code::kRefused, "an attached library writes the -wal itself");
-  const base::Error busy = base::make_error(base::Code::kBusy, "a checkpoint is running");
+  base::Error busy = base::make_error(base::Code::kBusy, "a checkpoint is running");
   if (!wal_lock_.is_free() || staging_awaits_checkpoint_) return busy;
   const bool is_long = std::uint64_t{header_.max_frame} * params_.page_size > params_.wal_file_max / 4;
   if (staged_ || !is_long || std::exchange(checkpoint_asked_at_, applied_) == applied_) {

@@ -70,7 +70,8 @@ std::vector<std::string> find_record_lines(const std::string& file, const std::s
     record->read_up_to(size);
   }
   std::vector<std::string> found;
-  for (auto [at, end] = record->rests.equal_range(kind + " " + database); at != end; ++at) found.push_back(at->second);
+  const std::string key = kind + " " + database;
+  for (auto [at, end] = record->rests.equal_range(key); at != end; ++at) found.push_back(at->second);
   kept->record = std::move(record);
   return found;
 }

@@ -83,12 +83,9 @@ base::Status ChainWriter::wait_for_oldest() {
       gate.now() + gate.commit_timeout() + kOutcomeGrace, [&gate] { return gate.now(); },
       [this] { return !may_go_on(); });
   if (answer && *answer) return base::ok();
-  if (answer) {
-    const base::Error& error = answer->error();
-    const std::string name = "database " + connection_.name + ": ";
-    return base::Error{error.code, error.message.starts_with(name) ? error.message : name + error.message, 0,
-                       error.facts};
-  }
+  if (answer)
+    return base::Error{answer->error().code, "database " + connection_.name + ": " + answer->error().message, 0,
+                       answer->error().facts};
   HQL_TRY(may_go_on());
   return base::make_error(base::Code::kTimeout, "database " + connection_.name +
                                                     ": no answer about a part of the transaction; it was not applied");

@@ -32,7 +32,7 @@ void shrink_in_steps(int fd) {
   for (off_t size = ::lseek(fd, 0, SEEK_END) - kFreeStep; size > 0; size -= kFreeStep) {
     const auto began = std::chrono::steady_clock::now();
     if (::ftruncate(fd, size) != 0) return;
-    std::this_thread::sleep_for(std::chrono::steady_clock::now() - began);
+    std::this_thread::sleep_for(std::chrono::steady_clock::now() - began);  // tidy: allow(sleep) it throttles the I/O
   }
 }
 

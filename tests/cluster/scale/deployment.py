@@ -29,7 +29,7 @@ def remove_gently(path):
     """The nodes share the operator's disk. With online discard, freeing gigabytes at once would stall their syncs."""
     for size in reversed(range(32 * MIB, path.stat().st_size, 32 * MIB)):
         os.truncate(path, size)
-        time.sleep(0.03)
+        time.sleep(0.03)  # tidy: allow(sleep) it throttles the I/O
     path.unlink()
 
 
