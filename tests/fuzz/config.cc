@@ -79,6 +79,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"tls_raft_optional", config.tls_raft_optional ? "true" : "false"},
       {"election_timeout_ms", std::to_string(config.election_timeout_ms)},
       {"heartbeat_ms", std::to_string(config.heartbeat_ms)},
+      {"read_lease_ms", std::to_string(config.read_lease_ms)},
       {"commit_timeout_ms", std::to_string(config.commit_timeout_ms)},
       {"statement_timeout_ms", std::to_string(config.statement_timeout_ms)},
       {"idle_transaction_timeout_ms", std::to_string(config.idle_transaction_timeout_ms)},
