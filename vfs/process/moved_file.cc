@@ -5,6 +5,8 @@
 
 #include <cerrno>
 #include <cstring>
+#include <optional>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
@@ -171,6 +173,8 @@ base::Status follow_moved_file(ShimConnection& connection) {
   if (!needs_check(connection)) return check_not_overwritten(connection);
   connection.file_has_moved = connection.file_has_moved || has_moved(connection) || !has_node_files(connection);
   base::Status asked;
+  std::optional<std::uint64_t> tried;
+  const base::Micros deadline = base::now() + connection.node->gate().commit_timeout();
   for (int repairs = 0; connection.file_has_moved; ++repairs) {
     HQL_ASSIGN(dropped, was_dropped(connection));
     if (dropped) {
@@ -180,6 +184,9 @@ base::Status follow_moved_file(ShimConnection& connection) {
     const base::Status opened = open_new_files(connection);
     if (opened && has_node_files(connection)) break;
     if (!asked) return asked;
+    // Each repair gives a new database file. Then the repair has worked, and somebody has harmed the files again.
+    const auto named = inode_at(connection.path);
+    if (std::exchange(tried, named) != named && base::now() < deadline) repairs = 0;
     if (repairs == kRepairsMax) {
       if (!opened) return opened.error();
       return base::make_error(base::Code::kIo,
