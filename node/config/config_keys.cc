@@ -29,6 +29,12 @@ using config_value::set_items;
 using config_value::set_size;
 using config_value::set_text;
 
+// 0 turns the setting off.
+Status set_int_or_zero(const Context& at, const Raw& raw, int min, int max, int& out) {
+  out = 0;
+  return number(at, raw, 0, 0) ? Status() : set_int(at, raw, min, max, out);
+}
+
 constexpr std::int64_t kRateMax = 100'000'000;
 constexpr bool kConfidential = true;
 
@@ -231,8 +237,7 @@ const ConfigKey kKeys[] = {
      "Every page is checked against its hash within this time, and repaired from another node, 1000..2000000000. 0: "
      "never. It takes longer if that needs more than 1 MiB per heartbeat or 10 MiB/s.",
      [](const Context& at, const Raw& raw, Config& c) {
-       c.scrub_interval_ms = 0;
-       return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 1000, 2000000000, c.scrub_interval_ms);
+       return set_int_or_zero(at, raw, 1000, 2000000000, c.scrub_interval_ms);
      },
      [](const Config& c) { return std::to_string(c.scrub_interval_ms); }},
     {"wal_file_max", "size",
@@ -338,8 +343,7 @@ const ConfigKey kKeys[] = {
     {"transaction_timeout_ms", "integer",
      "A write transaction that is open longer, while other writers wait, cannot commit, 10..3600000. 0: no limit.",
      [](const Context& at, const Raw& raw, Config& c) {
-       c.transaction_timeout_ms = 0;
-       return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 10, 3600000, c.transaction_timeout_ms);
+       return set_int_or_zero(at, raw, 10, 3600000, c.transaction_timeout_ms);
      },
      [](const Config& c) { return std::to_string(c.transaction_timeout_ms); }},
     {"idle_transaction_timeout_ms", "integer",
@@ -347,8 +351,7 @@ const ConfigKey kKeys[] = {
      "1000..3600000. "
      "0: no limit, which is the default if `transaction_timeout_ms` is set.",
      [](const Context& at, const Raw& raw, Config& c) {
-       c.idle_transaction_timeout_ms = 0;
-       return number(at, raw, 0, 0) ? Status() : set_int(at, raw, 1000, 3600000, c.idle_transaction_timeout_ms);
+       return set_int_or_zero(at, raw, 1000, 3600000, c.idle_transaction_timeout_ms);
      },
      [](const Config& c) { return std::to_string(c.idle_transaction_timeout_ms); }},
     {"pipeline", "string",
