@@ -12,8 +12,6 @@
 // BEGIN, COMMIT and ROLLBACK of a request are savepoints inside its own (exec/transaction.h).
 #include "exec/executor.h"
 
-#include <sys/resource.h>
-
 #include <algorithm>
 #include <atomic>
 #include <map>
@@ -21,6 +19,7 @@
 #include "base/fault.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/os/descriptor_limit.h"
 #include "base/sqlite.h"
 #include "base/sqlite_handle.h"
 #include "exec/connection.h"
@@ -474,12 +473,10 @@ class Executors final : public ExecutorFactory {
   }
   // Each has a thread, and keeps a database open: about ten descriptors.
   [[nodiscard]] std::size_t keep_max() const override {
-    constexpr rlim_t kMin = 8;
-    constexpr rlim_t kMax = 128;
-    constexpr rlim_t kDescriptorsEach = 32;  // the others are for the host and for clients
-    rlimit descriptors{};
-    if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return kMin;
-    return std::clamp(descriptors.rlim_cur / kDescriptorsEach, kMin, kMax);
+    constexpr std::size_t kMin = 8;
+    constexpr std::size_t kMax = 128;
+    constexpr std::size_t kDescriptorsEach = 32;  // the others are for the host and for clients
+    return std::clamp(base::descriptor_limit() / kDescriptorsEach, kMin, kMax);
   }
   std::unique_ptr<node::Executor> make_jail(const std::string& database, base::DatabaseId id) override {
     return exec::make_jail(params_, processes_, database, id, make(database, id));

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <poll.h>
+#include <unistd.h>
 
 #include <array>
 #include <vector>
@@ -58,9 +59,12 @@ int Stream::connected(int status) {
   return status;
 }
 
-int Stream::accept(uv_stream_t* listener) { return connected(uv_accept(listener, raw())); }
-
-int Stream::adopt(int fd) { return connected(uv_tcp_open(tcp(), fd)); }
+int Stream::accept(std::shared_ptr<Owner> owner, int fd, Kind kind) {
+  int rc = open(std::move(owner), kind);
+  if (rc == 0) rc = kind == Kind::kTcp ? uv_tcp_open(tcp(), fd) : uv_pipe_open(&handle_.pipe, fd);
+  if (rc != 0) ::close(fd);
+  return connected(rc);
+}
 
 // libuv hands a descriptor out only inside a handle.
 int Stream::take_descriptor() {

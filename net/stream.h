@@ -48,11 +48,10 @@ class Stream {
   Stream(const Stream&) = delete;
   Stream& operator=(const Stream&) = delete;
 
-  // Call it first, then one of the next three. If that fails, call close().
+  // Call open() and connect(), or only accept(). If that fails, call close().
   int open(std::shared_ptr<Owner> owner, Kind kind = Kind::kTcp);
-  int accept(uv_stream_t* listener);
-  // Takes `fd` if it succeeds.
-  int adopt(int fd);
+  // Takes `fd` (net/acceptor.h), also if it fails.
+  int accept(std::shared_ptr<Owner> owner, int fd, Kind kind = Kind::kTcp);
   // Of a Unix socket: the next descriptor that has arrived, which the caller then closes. -1: there is none.
   int take_descriptor();
   int connect(const sockaddr* address);

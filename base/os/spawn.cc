@@ -1,7 +1,6 @@
 // See spawn.h.
 #include "base/os/spawn.h"
 
-#include <dirent.h>
 #include <dlfcn.h>
 #include <spawn.h>
 #include <unistd.h>
@@ -11,6 +10,7 @@
 #include <cstdlib>
 #include <cstring>
 
+#include "base/os/descriptor_limit.h"
 #include "base/text/c_locale.h"
 
 namespace base {
@@ -26,12 +26,9 @@ auto newer_action(const char* name) {
 void close_other_descriptors(posix_spawn_file_actions_t& files) {
   if (const auto close_from = newer_action<int>("posix_spawn_file_actions_addclosefrom_np")) {
     close_from(&files, STDERR_FILENO + 1);
-  } else if (DIR* const open = ::opendir("/proc/self/fd")) {
-    while (const dirent* const entry = ::readdir(open)) {
-      const auto fd = static_cast<int>(std::strtol(entry->d_name, nullptr, 10));
+  } else if (const auto open = open_descriptors()) {
+    for (const int fd : *open)
       if (fd > STDERR_FILENO) ::posix_spawn_file_actions_addclose(&files, fd);
-    }
-    ::closedir(open);
   }
 }
 

@@ -16,13 +16,13 @@
 #include "cli/command.h"
 #include "cli/proxy/proxy_client.h"
 #include "ext/remote_settings.h"
+#include "net/acceptor.h"
 #include "net/listener.h"
 
 namespace cli {
 namespace {
 
 constexpr char kListen[] = "127.0.0.1:8300";
-constexpr int kBacklog = 1024;
 constexpr std::size_t kClientsMax = 5000;
 
 class Proxy {
@@ -47,27 +47,21 @@ class Proxy {
   const std::string scheme_;
   ProxyNodes nodes_;
   ProxyHall hall_;
-  uv_tcp_t* listener_ = nullptr;  // deleted when it is closed
+  std::optional<net::Acceptor> acceptor_;
 };
 
 void Proxy::start(int fd) {
-  listener_ = new uv_tcp_t;
-  listener_->data = this;
-  CHECK(uv_tcp_init(hall_.lane.loop(), listener_) == 0);
-  CHECK(uv_tcp_open(listener_, fd) == 0);  // it is our own, bound and listening
-  CHECK(uv_listen(reinterpret_cast<uv_stream_t*>(listener_), kBacklog, [](uv_stream_t* stream, int status) {
-          auto& proxy = *static_cast<Proxy*>(stream->data);
-          if (status < 0) return;
-          const auto client = std::make_shared<ProxyClient>(proxy.hall_);
-          proxy.hall_.clients.insert(client);
-          client->accept(stream);
-          if (proxy.hall_.clients.size() > kClientsMax) client->close();
-        }) == 0);
+  acceptor_.emplace(hall_.lane, fd, [this](int accepted, const sockaddr*) {
+    const auto client = std::make_shared<ProxyClient>(hall_);
+    hall_.clients.insert(client);
+    client->accept(accepted);
+    if (hall_.clients.size() > kClientsMax) client->close();
+  });
   tick();
 }
 
 void Proxy::tick() {
-  if (listener_ == nullptr) return;
+  if (!acceptor_) return;
   nodes_.ask_all();
   look();
   hall_.lane.post_at(base::posix_env().now() + base::kSecond, [this] { tick(); });
@@ -98,8 +92,7 @@ std::string Proxy::status() const {
 }
 
 void Proxy::stop() {
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(listener_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
+  acceptor_.reset();
   while (!hall_.clients.empty()) {
     const std::shared_ptr<ProxyClient> client = *hall_.clients.begin();
     client->close();

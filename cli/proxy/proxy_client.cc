@@ -24,7 +24,7 @@ using base::now;
 
 }  // namespace
 
-void ProxyClient::accept(uv_stream_t* listener) {
+void ProxyClient::accept(int fd) {
   since_ = now();
   std::unique_ptr<net::TlsStream> tls;
   if (hall_.tls != nullptr) {
@@ -39,7 +39,7 @@ void ProxyClient::accept(uv_stream_t* listener) {
     if (state_ == State::kEnding) since_ = now();
   };
   const bool accepted =
-      client_->accept(listener, {.bytes = bytes, .sent = sent, .lost = [this](const std::string&) { close(); }});
+      client_->accept(fd, {.bytes = bytes, .sent = sent, .lost = [this](const std::string&) { close(); }});
   if (!accepted || !as_wanted) close();
 }
 

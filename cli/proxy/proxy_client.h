@@ -30,7 +30,7 @@ class ProxyClient final : public std::enable_shared_from_this<ProxyClient> {
   ProxyClient(const ProxyClient&) = delete;
   ProxyClient& operator=(const ProxyClient&) = delete;
 
-  void accept(uv_stream_t* listener);
+  void accept(int fd);
   // Looks at its time limits, and for a node if it waits for one. About once a second, and when a node has become ready.
   void look(base::Micros now);
   [[nodiscard]] bool waits() const { return state_ == State::kWaiting; }

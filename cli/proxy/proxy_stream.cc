@@ -13,9 +13,9 @@ constexpr int kUntakenByNodeMs = 20'000;    // a node that has work reads later
 
 }  // namespace
 
-bool ProxyStream::accept(uv_stream_t* listener, Owner owner) {
+bool ProxyStream::accept(int fd, Owner owner) {
   owner_ = std::move(owner);
-  if (stream_.open(shared_from_this()) != 0 || stream_.accept(listener) != 0) return false;
+  if (stream_.accept(shared_from_this(), fd) != 0) return false;
   on_connected(0);
   return true;
 }

@@ -32,7 +32,7 @@ class ProxyStream final : public net::Stream::Owner, public std::enable_shared_f
   ProxyStream& operator=(const ProxyStream&) = delete;
 
   // Both: false when the system refuses; call close() then. `owner` is dropped at close().
-  bool accept(uv_stream_t* listener, Owner owner);
+  bool accept(int fd, Owner owner);
   bool dial(const sockaddr* address, Owner owner);
 
   void write(base::ByteView bytes);

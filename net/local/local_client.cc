@@ -86,7 +86,8 @@ base::Status LocalClient::send_request(std::uint64_t id, base::ByteView request,
   return sent ? sent : refusal_or(id, sent.error());
 }
 
-// A server of an earlier release has a lower limit. It refuses a request by its header and closes the connection, so the write fails.
+// A server may refuse a request unread, and close the connection, so that the write fails. It lacks descriptors, or has the lower size limit
+// of an earlier release.
 base::Error LocalClient::refusal_or(std::uint64_t id, base::Error error) {
   if (error.code != base::Code::kNotStarted || !reopens_) return error;
   std::array<std::byte, kLocalHeaderSize> bytes{};

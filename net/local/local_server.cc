@@ -7,17 +7,19 @@
 #include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
-#include <uv.h>
 
 #include <algorithm>
 #include <array>
 #include <future>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
+#include "base/os/descriptor_limit.h"
 #include "base/os/descriptors.h"
 #include "base/text/c_locale.h"
+#include "net/acceptor.h"
 #include "net/local/local_wire.h"
 #include "net/local/request_stream.h"
 #include "net/stream.h"
@@ -30,6 +32,17 @@ constexpr int kBacklog = 128;
 constexpr std::size_t kClientsMax = 65536;
 constexpr std::size_t kPendingMax = 64;  // requests of one client without a reply; above this, reading pauses
 constexpr std::size_t kUnreadRepliesMax = std::size_t{128} << 20;  // a client that does not read its replies is closed
+
+// The answer does not wait for the request, so the descriptor is free at once. Every client numbers its requests from 1.
+void refuse_first_request(int fd, const base::Error& why) {
+  const ReplyFrame frame = frame_of(1, why);
+  base::Writer out;
+  out.raw(frame.header);
+  out.raw(frame.payload);
+  const base::Bytes bytes = out.take();
+  (void)::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+  ::close(fd);
+}
 
 }  // namespace
 
@@ -50,13 +63,8 @@ class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl>
 
  private:
   class Client;
-  struct Listener {
-    uv_pipe_t pipe{};
-    Impl* impl = nullptr;  // null after stop()
-    LoopLane* lane = nullptr;
-  };
 
-  void on_incoming(int status);
+  void on_incoming(int fd);
   void remove_file() {
     struct stat now {};
     if (::lstat(path_.c_str(), &now) == 0 && now.st_ino == file_.st_ino && now.st_dev == file_.st_dev)
@@ -68,7 +76,7 @@ class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl>
   const SocketPath socket_path_;
   int fd_;
   const struct stat file_;  // the socket file that we bound; no other file is removed
-  Listener* listener_ = nullptr;
+  std::optional<Acceptor> acceptor_;
   Handler handler_;
   Ended ended_;
   std::map<std::uint64_t, std::shared_ptr<Client>> clients_;
@@ -83,8 +91,8 @@ class LocalServer::Impl::Client final : public Stream::Owner,
   Client(Impl& server, LoopLane& lane, std::uint64_t number)
       : server_(&server), lane_(lane), number_(number), stream_(lane) {}
 
-  bool accept(uv_stream_t* listener) {
-    if (stream_.open(shared_from_this(), Stream::Kind::kUnix) != 0 || stream_.accept(listener) != 0) return false;
+  bool accept(int fd) {
+    if (stream_.accept(shared_from_this(), fd, Stream::Kind::kUnix) != 0) return false;
     update_reading();
     return true;
   }
@@ -180,43 +188,25 @@ class LocalServer::Impl::Client final : public Stream::Owner,
 
 void LocalServer::Impl::start(Handler handler, Ended ended) {
   CHECK(lane_.is_current());
-  CHECK(listener_ == nullptr);
+  CHECK(!acceptor_);
   if (stopped_) return;
   handler_ = std::move(handler);
   ended_ = std::move(ended);
-  listener_ = new Listener;
-  listener_->impl = this;
-  listener_->lane = &lane_;
-  listener_->pipe.data = listener_;
-  CHECK(uv_pipe_init(lane_.loop(), &listener_->pipe, 0) == 0);
-  // The socket is our own, bound and listening, so neither call can fail.
-  CHECK(uv_pipe_open(&listener_->pipe, fd_) == 0);
-  CHECK(uv_listen(reinterpret_cast<uv_stream_t*>(&listener_->pipe), kBacklog, [](uv_stream_t* stream, int status) {
-          auto& listener = *static_cast<Listener*>(stream->data);
-          listener.lane->guard([&] {
-            if (listener.impl != nullptr) listener.impl->on_incoming(status);
-          });
-        }) == 0);
+  acceptor_.emplace(lane_, std::exchange(fd_, -1), [this](int fd, const sockaddr*) { on_incoming(fd); });
 }
 
-void LocalServer::Impl::on_incoming(int status) {
-  if (status < 0) return;
+void LocalServer::Impl::on_incoming(int fd) {
+  if (base::reserve_of(fd) != base::Reserve::kNone) return refuse_first_request(fd, base::note_refused_connection());
   const auto client = std::make_shared<Client>(*this, lane_, ++last_client_);
-  if (!client->accept(reinterpret_cast<uv_stream_t*>(&listener_->pipe)) || clients_.size() >= kClientsMax)
-    return client->close();
+  if (!client->accept(fd) || clients_.size() >= kClientsMax) return client->close();
   clients_[last_client_] = client;
 }
 
 void LocalServer::Impl::stop() {
   if (std::exchange(stopped_, true)) return;
   for (const auto& [number, client] : std::exchange(clients_, {})) client->close();
-  if (listener_ == nullptr) return;
-  remove_file();
-  const base::ClosingDescriptor closing(std::exchange(fd_, -1));  // uv_close closes it
-  Listener* const listener = std::exchange(listener_, nullptr);
-  listener->impl = nullptr;
-  uv_close(reinterpret_cast<uv_handle_t*>(&listener->pipe),
-           [](uv_handle_t* handle) { delete static_cast<Listener*>(handle->data); });
+  if (acceptor_) remove_file();
+  acceptor_.reset();
 }
 
 namespace {

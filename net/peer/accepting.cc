@@ -4,7 +4,6 @@
 // - Those from the hosts of our peers have slots of their own. The others share theirs, and one host gets only some of them.
 // - Strangers on the host of a peer can keep that peer out if they forge greetings, or if the nodes speak TLS.
 // - A peer that comes from a new host during a flood may not get in. This node then dials it, as always when it hears nothing (dialling.cc).
-#include <errno.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,11 +16,10 @@
 namespace net {
 namespace {
 
-// In one turn of the loop. Half of the slots, so that the next turn reads a connection before it has to give way.
-constexpr int kAcceptsMax = kGreetingMax / 2;
+// So the next turn of the loop reads a connection before it has to give way.
+static_assert(Acceptor::kAcceptsPerTurn <= kGreetingMax / 2);
 constexpr std::uint64_t kStrangersPerSecond = 200;
-constexpr std::size_t kGreetingEachMax = 16;                           // of one host
-constexpr base::Micros kNoDescriptorPause = 100 * base::kMillisecond;  // the process has none left
+constexpr std::size_t kGreetingEachMax = 16;  // of one host
 
 // The end of a connection that nobody is told about. Without the reset, the kernel would keep each for a minute.
 void cut_off(int fd) {
@@ -42,46 +40,6 @@ void TcpTransport::Impl::note_host(Peer& peer, const sockaddr* address) { peer.h
 bool TcpTransport::Impl::is_host_of_peer(const std::string& host) const {
   return std::any_of(peers_.begin(), peers_.end(),
                      [&](const auto& each) { return each.second.hosts.count(host) != 0; });
-}
-
-void TcpTransport::Impl::watch_door(bool on) {
-  if (listener_ == nullptr) return;
-  if (!on) return static_cast<void>(uv_poll_stop(&listener_->poll));
-  const int rc = uv_poll_start(&listener_->poll, UV_READABLE, [](uv_poll_t* poll, int, int) {
-    auto& listener = *static_cast<Listener*>(poll->data);
-    listener.lane->guard([&] {
-      if (listener.impl != nullptr) listener.impl->on_incoming();
-    });
-  });
-  if (rc != 0)
-    report({},
-           base::make_error(base::Code::kAddress, "cannot take connections on " + address_ + ": " + uv_strerror(rc)));
-}
-
-void TcpTransport::Impl::on_incoming() {
-  for (int taken = 0; taken < kAcceptsMax; ++taken) {
-    sockaddr_storage address{};
-    socklen_t size = sizeof address;
-    auto* const raw = reinterpret_cast<sockaddr*>(&address);
-    const int fd = ::accept4(listener_fd_, raw, &size, SOCK_CLOEXEC | SOCK_NONBLOCK);
-    if (fd >= 0) {
-      greet(fd, raw);
-    } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-      return rest_door(uv_strerror(-errno));
-    } else if (errno == EAGAIN) {
-      return;
-    }  // else that one has gone before it was taken
-  }
-}
-
-// The connections wait in the kernel until there is a descriptor for them.
-void TcpTransport::Impl::rest_door(const std::string& why) {
-  watch_door(false);
-  const std::weak_ptr<Impl> weak = weak_from_this();
-  lane_.post_at(base::posix_env().now() + kNoDescriptorPause, [weak] {
-    if (const auto impl = weak.lock()) impl->watch_door(true);
-  });
-  report({}, base::make_error(base::Code::kIo, "cannot accept a connection: " + why));
 }
 
 void TcpTransport::Impl::greet(int fd, const sockaddr* address) {

@@ -48,10 +48,7 @@ base::Result<std::shared_ptr<Connection>> Connection::accept(LoopLane& lane, Con
                                                              Handshake handshake, int fd, const sockaddr* remote,
                                                              Tls tls) {
   std::shared_ptr<Connection> connection(new Connection(lane, owner, std::move(handshake), std::move(tls)));
-  int rc = connection->stream_.open(connection);
-  if (rc == 0) rc = connection->stream_.adopt(fd);
-  if (rc != 0) {
-    ::close(fd);
+  if (const int rc = connection->stream_.accept(connection, fd); rc != 0) {
     connection->close();
     return base::make_error(base::Code::kIo, std::string("cannot accept a connection: ") + uv_strerror(rc));
   }

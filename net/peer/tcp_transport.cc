@@ -49,12 +49,9 @@ void TcpTransport::Impl::start(base::TransportHandler& handler) {
   CHECK(handler_ == nullptr);
   if (stopped_) return;
   handler_ = &handler;
-  listener_ = new Listener;
-  listener_->impl = this;
-  listener_->lane = &lane_;
-  listener_->poll.data = listener_;
-  CHECK(uv_poll_init(lane_.loop(), &listener_->poll, listener_fd_) == 0);
-  watch_door(true);
+  acceptor_.emplace(
+      lane_, std::exchange(listener_fd_, -1), [this](int fd, const sockaddr* peer) { greet(fd, peer); },
+      [this](const base::Error& why) { report({}, why); });
   tick();
 }
 
@@ -69,12 +66,7 @@ void TcpTransport::Impl::stop() {
   to_flush_.clear();
   to_read_.clear();
   downs_.clear();
-  if (listener_ == nullptr) return;
-  Listener* const listener = std::exchange(listener_, nullptr);
-  listener->impl = nullptr;
-  uv_close(reinterpret_cast<uv_handle_t*>(&listener->poll),
-           [](uv_handle_t* handle) { delete static_cast<Listener*>(handle->data); });
-  base::close_tracked(std::exchange(listener_fd_, -1));  // the loop does not watch it any more
+  acceptor_.reset();
 }
 
 // ---- peers ----

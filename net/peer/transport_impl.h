@@ -18,6 +18,7 @@
 #include "base/mutex.h"
 #include "base/random.h"
 #include "base/transport.h"
+#include "net/acceptor.h"
 #include "net/loop_lane.h"
 #include "net/peer/connection.h"
 #include "net/peer/handshake.h"
@@ -101,12 +102,6 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
     std::vector<std::pair<base::Channel, base::SharedBytes>> early;  // sent by the handler inside its on_up
     [[nodiscard]] bool idle() const { return !channels[0] && !channels[1]; }
   };
-  // The handle on the loop. Deletes itself when it is closed. `impl` is null after stop().
-  struct Listener {
-    Impl* impl = nullptr;
-    LoopLane* lane = nullptr;
-    uv_poll_t poll{};
-  };
   // An accepted connection whose peer has not proved who it is.
   struct Greeter {
     std::shared_ptr<Connection> connection;
@@ -129,9 +124,6 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   void tick();
 
   // The door (accepting.cc).
-  void on_incoming();
-  void watch_door(bool on);
-  void rest_door(const std::string& why);
   void greet(int fd, const sockaddr* address);
   void make_slot(const Greeter& to);
   bool may_greet_stranger();
@@ -194,7 +186,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   const TransportOptions options_;
   const std::string address_;
   int listener_fd_;
-  Listener* listener_ = nullptr;
+  std::optional<Acceptor> acceptor_;
   base::TransportHandler* handler_ = nullptr;
   bool stopped_ = false;
   std::map<base::NodeId, Peer> peers_;

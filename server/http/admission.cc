@@ -197,13 +197,17 @@ void Connection::release_body() {
   if (const auto account = std::exchange(account_, nullptr)) account->end(whole_at_ != 0 ? now() - whole_at_ : 0);
 }
 
+bool Hall::close_stranger(const Connection* spared) {
+  Connection* const next = strangers.first_to_go();
+  if (next == nullptr || next == spared) return false;
+  ++counts.gave_way;
+  next->close();
+  return true;
+}
+
 void Hall::make_room(const Connection* spared) {
-  while (connections.size() > limits.connections_max || strangers.size() > limits.strangers_max) {
-    Connection* const next = strangers.first_to_go();
-    if (next == nullptr || next == spared) return;
-    ++counts.gave_way;
-    next->close();
-  }
+  while (connections.size() > limits.connections_max || strangers.size() > limits.strangers_max)
+    if (!close_stranger(spared)) return;
 }
 
 }  // namespace http

@@ -36,8 +36,8 @@ void Connection::guard(const Work& work) noexcept {
   if (!done) hall_.lane->guard([&] { close(); });
 }
 
-bool Connection::accept(uv_stream_t* listener) {
-  if (stream_.open(shared_from_this()) != 0 || stream_.accept(listener) != 0) return false;
+bool Connection::accept(int fd) {
+  if (stream_.accept(shared_from_this(), fd) != 0) return false;
   uv_tcp_nodelay(stream_.tcp(), 1);
   sockaddr_storage peer{};
   int size = sizeof peer;

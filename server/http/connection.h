@@ -35,8 +35,8 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
-  // Takes the next client of `listener`. False: there is none; call close().
-  bool accept(uv_stream_t* listener);
+  // Takes `fd`. False: its client has gone; call close().
+  bool accept(int fd);
   // Answers at once with an error, before any request, and ends. With TLS it only ends.
   void turn_away(int status, const std::string& why);
   // Looks at the time limits. About once per second.

@@ -44,6 +44,8 @@ struct Hall {
         own_host(std::move(host)) {}
   // Closes strangers while there are too many connections, or strangers hold too much. One that is `spared` is never closed.
   void make_room(const Connection* spared);
+  // False: no stranger can be closed.
+  bool close_stranger(const Connection* spared);
 
   const Limits limits;
   Login login;

@@ -1,18 +1,17 @@
 // Accepts clients and ends them; see server/http/server.h.
 #include "server/http/server.h"
 
-#include <sys/resource.h>
-#include <unistd.h>
-#include <uv.h>
-
 #include <algorithm>
+#include <optional>
 #include <utility>
 
 #include "base/check.h"
 #include "base/log.h"
 #include "base/mutex.h"
+#include "base/os/descriptor_limit.h"
 #include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
+#include "net/acceptor.h"
 #include "net/address.h"
 #include "net/loop_lane.h"
 #include "server/http/connection.h"
@@ -20,19 +19,12 @@
 namespace http {
 namespace {
 
-constexpr int kBacklog = 1024;
 constexpr std::size_t kTurnedAwayMax = 100;  // so many at a time are told that there are too many; others hear nothing
 constexpr base::Micros kTickTime = base::kSecond / 2;  // between two looks at the time limits
 
 // The databases and the host's own files need descriptors too.
-std::size_t connections_max(std::size_t wanted) {
-  rlimit descriptors{};
-  if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0 || descriptors.rlim_cur == RLIM_INFINITY) return wanted;
-  return std::min<std::size_t>(wanted, descriptors.rlim_cur / 2);
-}
-
 Limits limits_here(Limits limits) {
-  limits.connections_max = connections_max(limits.connections_max);
+  limits.connections_max = std::min(limits.connections_max, base::descriptor_limit() / 2);
   return limits;
 }
 
@@ -64,14 +56,14 @@ class Server::Impl {
 
  private:
   void accept_clients();
-  void on_incoming(int status);
+  void on_incoming(int fd);
   void close_listener();
   void tick();
 
   Hall hall_;
   net::Listener listener_;
-  uv_tcp_t* socket_ = nullptr;  // on the lane; deleted when it is closed
-  bool ticks_ = false;          // on the lane
+  std::optional<net::Acceptor> acceptor_;  // on the lane
+  bool ticks_ = false;                     // on the lane
   base::Mutex mutex_;
   base::CondVar changed_;
   bool answered_ GUARDED_BY(mutex_) = false;  // after finish(): no answer is on its way
@@ -102,26 +94,20 @@ void Server::Impl::repeat(base::Micros every, const base::Task& work) {
 }
 
 void Server::Impl::accept_clients() {
-  socket_ = new uv_tcp_t;
-  socket_->data = this;
-  CHECK(uv_tcp_init(hall_.lane->loop(), socket_) == 0);
-  // The socket is our own, bound and listening, so neither call can fail.
-  CHECK(uv_tcp_open(socket_, listener_.fd) == 0);
-  CHECK(uv_listen(reinterpret_cast<uv_stream_t*>(socket_), kBacklog, [](uv_stream_t* stream, int status) {
-          auto& self = *static_cast<Impl*>(stream->data);
-          self.hall_.lane->guard([&] { self.on_incoming(status); });
-        }) == 0);
+  acceptor_.emplace(*hall_.lane, std::exchange(listener_.fd, -1), [this](int fd, const sockaddr*) { on_incoming(fd); });
 }
 
-void Server::Impl::on_incoming(int status) {
-  if (status < 0) return;
+void Server::Impl::on_incoming(int fd) {
   const auto client = std::make_shared<Connection>(hall_);
   hall_.connections.insert(client);
-  if (!client->accept(reinterpret_cast<uv_stream_t*>(socket_))) return client->close();
+  if (!client->accept(fd)) return client->close();
   ++hall_.counts.connections;
   hall_.make_room(client.get());
-  if (hall_.connections.size() > hall_.limits.connections_max + kTurnedAwayMax)
+  const base::Reserve reserve = base::reserve_of(fd);
+  if (hall_.connections.size() > hall_.limits.connections_max + kTurnedAwayMax || reserve == base::Reserve::kLog)
     client->close();
+  else if (reserve != base::Reserve::kNone && !hall_.close_stranger(client.get()))
+    client->turn_away(503, base::note_refused_connection().message);
   else if (hall_.connections.size() > hall_.limits.connections_max)
     client->turn_away(503, "the server has as many connections as it may; try again later");
   if (!std::exchange(ticks_, true)) tick();
@@ -139,15 +125,8 @@ void Server::Impl::tick() {
 }
 
 void Server::Impl::close_listener() {
-  const int fd = std::exchange(listener_.fd, -1);
-  if (fd < 0) return;
-  const base::ClosingDescriptor closing(fd);
-  if (socket_ == nullptr) {
-    ::close(fd);
-    return;
-  }
-  uv_close(reinterpret_cast<uv_handle_t*>(std::exchange(socket_, nullptr)),
-           [](uv_handle_t* handle) { delete reinterpret_cast<uv_tcp_t*>(handle); });
+  acceptor_.reset();
+  if (listener_.fd >= 0) base::close_tracked(std::exchange(listener_.fd, -1));
 }
 
 void Server::Impl::finish() {

@@ -8,6 +8,7 @@
 
 #include "tests/vfs/image_fixture.h"
 #include "vfs/image/images.h"
+#include "vfs/image/keeper.h"
 #include "vfs/image/open_files.h"
 
 namespace image_test {
@@ -79,6 +80,25 @@ TEST_F(Rest, ReaderBesideIt_SeesWhatComesNext) {
   EXPECT_EQ(reader.value("SELECT count(*) FROM t"), "4");
   EXPECT_EQ(cli("SELECT count(*) FROM t"), "4");
   EXPECT_NE(cli("INSERT INTO t VALUES(5)").find("database is locked"), std::string::npos);
+}
+
+// To close any descriptor of a file would drop the POSIX locks of the whole process.
+TEST_F(Rest, PlainConnectionOfThisProcess_KeepsItsLocks) {
+  const auto posix_locks = [] {
+    return shell("cat /proc/" + std::to_string(::getpid()) + "/fdinfo/* 2>/dev/null | grep -c POSIX");
+  };
+  {
+    Plain reader(node.path(), SQLITE_OPEN_READONLY);
+    EXPECT_EQ(reader.value("SELECT count(*) FROM t"), "3");
+    const std::string before = posix_locks();
+    ASSERT_NE(before, "0");
+    rest();
+    ASSERT_TRUE(node->resting());
+    EXPECT_EQ(posix_locks(), before);
+  }
+  vfs::Keeper().close_descriptors();  // as when another database closes
+  EXPECT_EQ(open_descriptors_of(node.path()), 0u);
+  EXPECT_NE(cli("INSERT INTO t VALUES(4)").find("database is locked"), std::string::npos);
 }
 
 TEST_F(Rest, ReaderOfAnOldState_KeepsItOpen) {

@@ -7,10 +7,13 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "base/check.h"
 #include "base/mutex.h"
+#include "base/os/descriptor_limit.h"
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "vfs/image/lock_file.h"
@@ -30,6 +33,8 @@ struct Parked {
   dev_t device;
   ino_t inode;
   int fd;
+  off_t locks_from;  // where SQLite locks this file
+  off_t locks_size;
 };
 struct ParkedTable {
   base::Mutex mutex;
@@ -94,23 +99,43 @@ void close_or_park(int& fd, off_t start, off_t size) {
   if (locked_by_connection(fd, start, size) && ::fstat(fd, &info) == 0) {
     ParkedTable& table = parked();
     const base::MutexLock lock(table.mutex);
-    table.files.push_back({info.st_dev, info.st_ino, fd});
+    table.files.push_back({info.st_dev, info.st_ino, fd, start, size});
   } else {
     close_lock_file(fd);
   }
   fd = -1;
 }
 
+// Of several locks the system names only one, so it does not say whether this process has any. But a POSIX lock needs an open descriptor.
+void close_parked_that_only_others_use(std::vector<Parked>& files) {
+  const auto descriptors = base::open_descriptors();
+  if (!descriptors) return;
+  std::set<int> parked_descriptors;
+  for (const Parked& file : files) parked_descriptors.insert(file.fd);
+  std::set<std::pair<dev_t, ino_t>> used;
+  for (const int fd : *descriptors)
+    if (struct stat info{}; !parked_descriptors.contains(fd) && ::fstat(fd, &info) == 0)
+      used.emplace(info.st_dev, info.st_ino);
+  std::erase_if(files, [&used](const Parked& file) {
+    // A reader may have opened the file since the descriptors were listed.
+    if (used.contains({file.device, file.inode}) || locked_by_connection(file.fd, kShmRead0, 5)) return false;
+    close_lock_file(file.fd);
+    return true;
+  });
+}
+
 // Nobody writes to the files of a dropped database, so locks on them protect nothing. A descriptor would only keep their space.
-void close_parked_without_name() {
+void close_unneeded_parked() {
   ParkedTable& table = parked();
   const base::MutexLock lock(table.mutex);
   std::erase_if(table.files, [](const Parked& file) {
     struct stat info {};
-    if (::fstat(file.fd, &info) != 0 || info.st_ino != file.inode || info.st_nlink != 0) return false;
+    if (::fstat(file.fd, &info) != 0 || info.st_ino != file.inode) return true;  // a forked child has given it up
+    if (info.st_nlink != 0 && locked_by_connection(file.fd, file.locks_from, file.locks_size)) return false;
     close_lock_file(file.fd);
     return true;
   });
+  if (!table.files.empty()) close_parked_that_only_others_use(table.files);
 }
 
 // With this mode, whatever the umask says, if it is missing.
@@ -256,7 +281,7 @@ void Keeper::release() {
 void Keeper::close_descriptors() {
   close_or_park(shm_fd_, kShmBase, 9);
   close_or_park(database_fd_, kSharedFirst - 2, kSharedSize + 2);
-  close_parked_without_name();
+  close_unneeded_parked();
 }
 
 }  // namespace vfs

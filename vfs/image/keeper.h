@@ -56,7 +56,7 @@ class Keeper {
   // Releases the locks. The descriptors stay open. Idempotent.
   void release();
   // Call it after the internal connection was closed. Closes the descriptors. But
-  // if a connection still uses the files, it keeps them until the process ends.
+  // if a connection of this process still uses the files, a later call of any keeper closes them.
   void close_descriptors();
 
  private:

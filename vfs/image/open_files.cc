@@ -1,14 +1,11 @@
 // Which databases may keep their files open.
 #include "vfs/image/open_files.h"
 
-#include <fcntl.h>
-#include <sys/resource.h>
-#include <unistd.h>
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "base/os/descriptor_limit.h"
 #include "base/os/posix_env.h"
 #include "vfs/image/database.h"
 
@@ -19,32 +16,16 @@ constexpr std::size_t kOpenMin = 8;
 constexpr std::size_t kOpenMax = 256;
 // Eight for the node; the others are for the connections to it, the host and the log.
 constexpr std::size_t kDescriptorsEach = 24;
-constexpr std::size_t kSpareMin = 32;  // for what opens several files at once
+constexpr std::size_t kHeadroom = 32;  // descriptors for new connections
 constexpr base::Micros kRoomWaitMax = 2 * base::kSecond;
 constexpr base::Micros kLookAgain = 10 * base::kMillisecond;
 
-// The limit may change while the process runs.
-std::size_t open_max() {
-  rlimit descriptors{};
-  if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0 || descriptors.rlim_cur == RLIM_INFINITY) return kOpenMax;
-  return std::clamp(static_cast<std::size_t>(descriptors.rlim_cur) / kDescriptorsEach, kOpenMin, kOpenMax);
-}
-
-// Whether the process may open hardly any more files. The system gives the lowest free number.
-bool descriptors_are_scarce() {
-  rlimit descriptors{};
-  if (::getrlimit(RLIMIT_NOFILE, &descriptors) != 0) return false;
-  const int lowest = ::open("/dev/null", O_RDONLY | O_CLOEXEC);
-  if (lowest < 0) return true;
-  ::close(lowest);
-  return static_cast<rlim_t>(lowest) + kSpareMin > descriptors.rlim_cur;
-}
+std::size_t open_max() { return std::clamp(base::descriptor_limit() / kDescriptorsEach, kOpenMin, kOpenMax); }
 
 }  // namespace
 
 // Those that are in use stay open, however many they are.
-void OpenFiles::put_some_to_rest() {
-  const std::size_t max = open_max();
+void OpenFiles::put_some_to_rest(std::size_t max) {
   if (open_.size() <= max) return;
   std::vector<std::pair<base::Micros, Database*>> idle;
   idle.reserve(open_.size());
@@ -62,11 +43,12 @@ void OpenFiles::make_room() {
   const base::Micros deadline = base::posix_env().now() + kRoomWaitMax;
   const base::MutexLock lock(mutex_);
   while (base::posix_env().now() < deadline) {
-    const bool scarce = descriptors_are_scarce();
-    if (!scarce && open_.size() <= open_max() + kOpenMin / 2) return;
-    put_some_to_rest();
+    // Idle databases give way before a connection is refused.
+    const bool crowded = base::reserve_after(kHeadroom) != base::Reserve::kNone;
+    if (!crowded && open_.size() <= open_max() + kOpenMin / 2) return;
+    put_some_to_rest(crowded ? std::min(open_max(), open_.size() * 3 / 4) : open_max());
     const bool some_will = std::any_of(open_.begin(), open_.end(), [](Database* each) { return each->will_rest(); });
-    if (!scarce && !some_will) return;  // all of them are in use
+    if (!some_will && base::reserve_after(0) != base::Reserve::kLog) return;  // all of them are in use
     (void)changed_.wait_until(mutex_, std::min(deadline, base::posix_env().now() + kLookAgain));
   }
 }
@@ -74,7 +56,7 @@ void OpenFiles::make_room() {
 void OpenFiles::opened(Database& database) {
   const base::MutexLock lock(mutex_);
   open_.insert(&database);
-  put_some_to_rest();
+  put_some_to_rest(open_max());
 }
 
 void OpenFiles::closed(Database& database) {

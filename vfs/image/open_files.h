@@ -28,7 +28,7 @@ class OpenFiles {
   }
 
  private:
-  void put_some_to_rest() REQUIRES(mutex_);
+  void put_some_to_rest(std::size_t max) REQUIRES(mutex_);
 
   base::Mutex mutex_;
   base::CondVar changed_;

@@ -1,7 +1,6 @@
 // Collects and writes metrics; see server/api/admin/metrics.h.
 #include "server/api/admin/metrics.h"
 
-#include <dirent.h>
 #include <sys/resource.h>
 
 #include <algorithm>
@@ -13,6 +12,7 @@
 #include <vector>
 
 #include "base/build_commit.h"
+#include "base/os/descriptor_limit.h"
 #include "base/os/output.h"
 #include "base/text/c_locale.h"
 #include "base/text/hex.h"
@@ -268,15 +268,6 @@ void add_users(Page& page, const Server& server) {
        [&](const auto& used) { return number(used.time) / base::kSecond; });
 }
 
-std::size_t open_descriptors() {
-  std::size_t count = 0;
-  DIR* const folder = ::opendir("/proc/self/fd");
-  if (folder == nullptr) return 0;
-  while (::readdir(folder) != nullptr) ++count;
-  ::closedir(folder);
-  return count - 3;  // ".", ".." and the one that reads them
-}
-
 // Of the whole process: an embedded node shares it with its host.
 void add_process(Page& page) {
   if (const std::uint64_t bytes = resident_bytes(); bytes > 0) {
@@ -284,12 +275,9 @@ void add_process(Page& page) {
     page.count(bytes);
   }
   page.gauge("process_open_fds", "Open file descriptors of the process.");
-  page.count(open_descriptors());
-  rlimit descriptors{};
-  if (::getrlimit(RLIMIT_NOFILE, &descriptors) == 0) {
-    page.gauge("process_max_fds", "The process's limit of file descriptors.");
-    page.count(descriptors.rlim_cur);
-  }
+  page.count(base::open_descriptors().value_or(std::vector<int>()).size());
+  page.gauge("process_max_fds", "The process's limit of file descriptors.");
+  page.count(base::descriptor_limit());
   page.counter("process_cpu_seconds_total", "CPU time of the process.");
   page.add(processor_seconds());
 }

@@ -1,6 +1,10 @@
 """Many databases in one cluster, under a low limit of descriptors: most of them rest, and all of them work."""
+import contextlib
+import http.client
 import json
 import os
+import resource
+import socket
 import sqlite3
 import sys
 import threading
@@ -178,4 +182,83 @@ def limit(workspace):
     cluster.stop()
 
 
-SCENES = scenes(limit, slow=(one_node, followers))
+@contextlib.contextmanager
+def node_with_program(workspace):
+    cluster = Cluster(workspace, 1).start(**LOW).wait_healthy()
+    host = Python(workspace.path)
+    try:
+        host.ask("SELECT hql_remote(?)", "unix:" + cluster.servers[0].data_dir)
+        yield cluster.servers[0], host
+    finally:
+        host.kill()
+        cluster.kill()
+
+
+def connections_do_not_keep_the_nodes_files_open(workspace):
+    count = DESCRIPTORS // 2
+    with node_with_program(workspace) as (server, host):
+        for number in range(count):
+            host.open(name(number), f"file:{name(number)}?vfs=hiqlite")
+            host.ask(f"CREATE TABLE t AS SELECT {number} AS v", on=name(number))
+        check_rows(server, dict.fromkeys(range(count), 1))
+        assert refused_write(server, 0) == "database is locked"
+
+
+def too_many_connections_are_refused(workspace):
+    """The other connections go on, also to databases that the node must open again."""
+    def write(on):
+        host.ask("INSERT INTO t VALUES (?)", on % count, on=str(on))
+
+    count, refusal = 20, ""
+    with node_with_program(workspace) as (server, host):
+        api = server.status()["api_addr"]
+        for number in range(count):
+            make(host, number)
+        for kept in range(DESCRIPTORS):
+            host.open(str(kept), f"file:{name(kept % count)}?vfs=hiqlite")
+            try:
+                write(kept)
+            except Refused as error:
+                refusal = str(error)
+                break
+        assert f"{DESCRIPTORS} file descriptors" in refusal and kept > 2 * count, (kept, refusal)
+        with contextlib.ExitStack() as stack:
+            for _ in range(DESCRIPTORS):
+                client = stack.enter_context(contextlib.closing(http.client.HTTPConnection(api)))
+                try:
+                    client.request("GET", "/ready")
+                    answer = client.getresponse()
+                except ConnectionError:  # not even a descriptor for the refusal is left
+                    break
+                if answer.status != 200:
+                    assert answer.status == 503 and b"file descriptors" in answer.read()
+                    break
+            for on in range(kept):
+                write(on)
+        assert sum(rows(server, number)[0] for number in range(count)) == count + 2 * kept
+        assert "the node refuses new connections" in server.tail(1000)
+        host.kill()
+        wait_until(lambda: server.run("status", check=False).returncode == 0, "a new connection")
+
+
+def node_without_descriptors_keeps_answering(workspace):
+    with node_with_program(workspace) as (server, host), contextlib.ExitStack() as stack:
+        make(host, 0)
+        write_plain_sql(host, 0)
+        old, new = (stack.enter_context(contextlib.closing(http.client.HTTPConnection(server.status()["api_addr"]))) for _ in range(2))
+        old.request("GET", "/ready")
+        old.getresponse().read()
+        resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, (3, DESCRIPTORS))
+        new.request("GET", "/status")
+        stack.enter_context(socket.socket(socket.AF_UNIX)).connect(server.data_dir + "/sock")
+        wait_until(lambda: server.tail(1000).count("cannot accept a connection") == 2, "both listeners to fail")
+        host.ask("INSERT INTO t VALUES (0)", on=name(0))
+        old.request("GET", "/status")
+        assert old.getresponse().status == 200
+        resource.prlimit(server.process.pid, resource.RLIMIT_NOFILE, (DESCRIPTORS, DESCRIPTORS))
+        assert new.getresponse().status == 200
+        check_rows(server, {0: 3})
+
+
+SCENES = scenes(limit, node_without_descriptors_keeps_answering,
+                slow=(one_node, followers, connections_do_not_keep_the_nodes_files_open, too_many_connections_are_refused))
