@@ -111,6 +111,7 @@ class DatabaseImage {
   // A sync point, then a checkpoint: first PASSIVE for most of the work, then
   // RESTART without waiting. The caller gives the same guarantee as above.
   // `done` is ok also when readers kept the checkpoint from finishing. kBusy: one step of a long checkpoint is done; call it again.
+  // kTimeout: open transactions have kept the -wal far above its limit; call it again later.
   virtual void checkpoint(std::function<void(base::Status)> done) = 0;
   // `done` gets a view of the present state. kBusy: writers left no moment for it; try again.
   virtual void view(std::function<void(base::Result<std::shared_ptr<PageView>>)> done) = 0;

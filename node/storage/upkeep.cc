@@ -23,6 +23,7 @@ constexpr std::uint64_t kSyncEntries = 1000;
 // A record writes the whole catalogue. Beyond so many databases, the log must first grow by a quarter of their rows' size.
 constexpr std::uint64_t kCheapRowsMax = 256;
 constexpr std::uint64_t kLogBytesForRow = 16;
+constexpr Micros kCheckpointRetry = 3 * base::kSecond;
 constexpr Micros kMeasureEvery = base::kSecond;
 constexpr Micros kSealIdle = 300 * base::kMillisecond;
 constexpr Micros kSyncIdle = base::kSecond;
@@ -103,7 +104,8 @@ void Upkeep::checkpoint(DatabaseId db, Micros idle) {
   if (wal.checkpointing || site_.life.over()) return;
   wal.bytes += applying.take_frames(db);
   if (applying.stopped(db)) return;
-  if (wal.bytes < site_.config.wal_file_max / 4 && (wal.bytes == 0 || idle <= kSyncIdle)) return;
+  const bool has_grown = wal.bytes >= site_.config.wal_file_max / 4 || (wal.bytes > 0 && idle > kSyncIdle);
+  if (!has_grown && site_.now() < wal.again_at) return;
   const SharedImage image = applying.image(db);
   if (!image) return;
   wal.bytes = 0;
@@ -115,7 +117,10 @@ void Upkeep::checkpoint(DatabaseId db, Micros idle) {
       wals_[db].checkpointing = false;
       const bool goes_on = !status && status.error().code == Code::kBusy;
       if (goes_on && !site_.life.stopping()) wals_[db].bytes = site_.config.wal_file_max;
-      if (!status && !goes_on) site_.events.add("error", "checkpoint: " + base::to_string(status.error()));
+      const bool is_hindered = !status && status.error().code == Code::kTimeout;
+      wals_[db].again_at = is_hindered ? site_.now() + kCheckpointRetry : INT64_MAX;
+      if (!status && !goes_on && !is_hindered)
+        site_.events.add("error", "checkpoint: " + base::to_string(status.error()));
       checkpoint(db, 0);  // a replay may wait for it
     });
   });

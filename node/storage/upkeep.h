@@ -126,6 +126,7 @@ class Upkeep {
   struct Wal {
     std::uint64_t bytes = 0;  // since the last checkpoint
     bool checkpointing = false;
+    base::Micros again_at = INT64_MAX;  // also if nothing is written until then
   };
   std::map<base::DatabaseId, Wal> wals_;
 

@@ -36,6 +36,8 @@ void DatabaseImpl::checkpoint(std::function<void(base::Status)> done) {
     const auto more = is_at_rest() ? false : checkpoint_step(params_.env->now() + kWriterWaitMax);
     base::Status status = more ? base::ok() : more.error();
     if (more && *more) status = base::make_error(base::Code::kBusy, "the checkpoint goes on");
+    if (status && is_open() && wal_is_oversized() && !is_staging())
+      status = base::make_error(base::Code::kTimeout, "a transaction needs the -wal");
     report(std::move(done), std::move(status));
   });
 }
@@ -54,7 +56,10 @@ base::Status DatabaseImpl::hold_log(base::Micros deadline) {
 
 // The log is held.
 void DatabaseImpl::checkpoint_in_steps(CheckpointMode mode, const std::function<void(base::Status)>& done) {
-  post(params_.maintenance, [this, mode, done] {
+  const int passive = mode == CheckpointMode::kPassive ? 1 : 0;
+  queued_checkpoints_ += passive;
+  post(params_.maintenance, [this, mode, passive, done] {
+    queued_checkpoints_ -= passive;
     base::Status status = repair_files();  // a connection that has found wrong files asks for a checkpoint
     if (status) status = check_version();
     const base::Micros writer_deadline = params_.env->now() + (mode == CheckpointMode::kTruncate ? kWriterWaitMax : 0);

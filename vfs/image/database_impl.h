@@ -265,6 +265,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
 
   // ../large/checkpoint_steps.cc. A step returns true if the checkpoint has come further, and goes on.
   [[nodiscard]] bool much_is_left();
+  [[nodiscard]] bool wal_is_oversized() const;
   base::Result<bool> copy_step();
   base::Result<bool> empty_long_wal();
   bool cut_step(base::Micros writer_deadline);
@@ -343,6 +344,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   std::unique_ptr<Frames> staged_ GUARDED_BY(mutex_);   // of an open chain, while nobody works on them
   base::LogId checkpoint_asked_at_ GUARDED_BY(mutex_);  // applied_, when staging last asked for a checkpoint
   bool staging_awaits_checkpoint_ GUARDED_BY(mutex_) = false;
+  std::atomic<int> queued_checkpoints_{0};      // passive ones that somebody waits for
   std::atomic<bool> wal_has_dead_tail_{false};  // much of the file may lie behind the last committed frame
   OldLibraryWriter old_library_ GUARDED_BY(mutex_);
   std::set<Connection*> attached_ GUARDED_BY(mutex_);

@@ -53,7 +53,15 @@ bool DatabaseImpl::lock_for_maintenance(base::Micros deadline) {
     return true;
   }
   wal_lock_.begin_wait();
-  while (!wal_lock_.is_granted() && base::posix_env().now() < deadline) (void)changed_.wait_until(mutex_, deadline);
+  // The open transaction may itself wait for a checkpoint that is queued behind this task.
+  constexpr base::Micros kWaitMin = 20 * base::kMillisecond;
+  for (base::Micros look_at = base::now() + kWaitMin; !wal_lock_.is_granted() && base::now() < deadline;) {
+    if (base::now() >= look_at) {
+      if (queued_checkpoints_ > 0) break;
+      look_at += kWaitMin;
+    }
+    (void)changed_.wait_until(mutex_, std::min(deadline, look_at));
+  }
   const bool granted = wal_lock_.end_wait();
   go_on(lock);
   return granted;

@@ -33,6 +33,8 @@ bool DatabaseImpl::much_is_left() {
   return std::uint64_t{Backfill::frames_left(*index_)} * params_.page_size > params_.wal_file_max;
 }
 
+bool DatabaseImpl::wal_is_oversized() const { return wal_file_size() > params_.wal_file_max + kStepBytes; }
+
 // Nobody restarts the WAL while frames are left, and only this lane raises the count of backfilled frames.
 base::Result<bool> DatabaseImpl::copy_step() {
   const FrameNo done = index_->backfilled();
@@ -55,7 +57,7 @@ base::Result<bool> DatabaseImpl::copy_step() {
 
 // With WRITER, and everything in the database.
 base::Result<bool> DatabaseImpl::empty_long_wal() {
-  if (wal_file_size() <= params_.wal_file_max + kStepBytes) {
+  if (!wal_is_oversized()) {
     HQL_TRY(truncate_wal());
     return false;
   }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "vfs/shim/interrupt.h"
 
 namespace vfs {
@@ -24,6 +25,16 @@ base::Status fits_on_disk(const ShimConnection& connection) {
     return base::ok();
   return base::make_error(base::Code::kFull, "the disk of " + connection.path + " is too full for a transaction of " +
                                                  std::to_string(bytes) + " bytes; nothing was written");
+}
+
+// A WAL can restart only before the chain's first frame, and this transaction may have begun before the last checkpoint ended.
+// Its own read lock would then let the WAL grow with each large transaction of a series.
+void let_wal_restart(ShimConnection& connection) {
+  constexpr int kWaitShare = 10;  // of commit_timeout_ms; other writers wait meanwhile
+  const std::uint64_t length = std::uint64_t{connection.pin.header().max_frame} * connection.page_size;
+  if (connection.pin.leave_wal() || length <= connection.database->params().wal_file_max / 2) return;
+  const base::Micros deadline = base::now() + connection.node->gate().commit_timeout() / kWaitShare;
+  if (connection.database->run_checkpoint(CheckpointMode::kPassive, deadline)) connection.pin.leave_wal();
 }
 
 }  // namespace
@@ -63,6 +74,7 @@ base::Status ChainWriter::send_part() {
       if (!tip) return tip.error();
       connection_.tip.grant = tip->grant;
     }
+    let_wal_restart(connection_);
     origin_ = connection_.database->new_origin(connection_);
   }
   const Grant& grant = connection_.tip.grant;

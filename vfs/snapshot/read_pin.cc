@@ -75,6 +75,15 @@ void ReadPin::release() {
   if (is_held()) lock(std::exchange(reader_, -1), SQLITE_SHM_UNLOCK | SQLITE_SHM_SHARED);
 }
 
+// The conditions are those of take().
+bool ReadPin::leave_wal() {
+  if (reader_ > 0 && index_->backfilled() == header_.max_frame && lock(0, kShared) == SQLITE_OK) {
+    main_->pMethods->xShmBarrier(main_);
+    lock(index_->shows(header_) ? std::exchange(reader_, 0) : 0, SQLITE_SHM_UNLOCK | SQLITE_SHM_SHARED);
+  }
+  return reader_ == 0;
+}
+
 base::Result<FrameNo> ReadPin::frame_of(pages::PageNo page) {
   return reader_ == 0 ? base::Result<FrameNo>(FrameNo{0}) : index_->find(page, header_.max_frame, first_);
 }

@@ -28,6 +28,8 @@ class ReadPin {
   // One attempt. SQLITE_BUSY: try again.
   int take();
   void release();
+  // If the database file has all of the state by now, changes to READ(0), under which the WAL can restart. True: it has READ(0).
+  bool leave_wal();
   [[nodiscard]] bool is_held() const { return reader_ >= 0; }
   [[nodiscard]] const WalIndexHeader& header() const { return header_; }  // while it is held
   // `amount` bytes of a page, from `offset` in it. `wal`: the -wal of the lower VFS. Returns a SQLite code.

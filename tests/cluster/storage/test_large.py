@@ -1,15 +1,17 @@
 """Transactions that are larger than the memory that a node may take for them (ARCHITECTURE, R15): on the leader of three real processes, while
 another database is written through a follower. By hand: HQL_TEST_SCALE=hour, which is 1 GiB."""
+import contextlib
 import json
 import os
 import signal
+import sqlite3
 import sys
 import threading
 
 import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import EXTENSION, STEADY, Cluster, read_plain, rotting, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
+from harness import EXTENSION, STEADY, Cluster, patient, read_plain, rotting, scaled, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 from harness.http_client import api  # noqa: E402
 from harness.http_client import ask as ask_http  # noqa: E402
@@ -212,5 +214,42 @@ def fresh_read_waits_only_for_its_database(workspace):
     cluster.kill()
 
 
+@contextlib.contextmanager
+def one_node_with_writer(workspace):
+    server = Cluster(workspace, 1, patient(STEADY + "scrub_interval_ms = 0\n")).start().wait_healthy().servers[0]
+    writer = Python(workspace.path)
+    try:
+        writer.ask("SELECT hql_start(?)", server.config)
+        writer.open("big", "file:big.db?vfs=hiqlite")
+        writer.ask("CREATE TABLE t(id INTEGER PRIMARY KEY, v)", on="big")
+        yield server.file("big.db"), lambda sql: writer.ask(sql, on="big")
+    finally:
+        writer.kill()
+        server.kill()
+
+
+def wal_restarts_between_large_transactions(workspace):
+    """Each has 11 MB, which is less than wal_file_max."""
+    with one_node_with_writer(workspace) as (path, execute):
+        execute(MANY_ROWS.format(count=1200, after=0))
+        for _ in range(8):
+            execute("UPDATE t SET v = randomblob(9000)")
+            assert os.path.getsize(path + "-wal") < 48 << 20
+        assert execute("PRAGMA integrity_check") == [["ok"]]
+
+
+def long_wal_shrinks_after_its_reader(workspace):
+    """Nothing is written after the reader has gone."""
+    with one_node_with_writer(workspace) as (path, execute), contextlib.closing(sqlite3.connect(path, isolation_level=None)) as reader:
+        reader.execute("BEGIN")
+        assert reader.execute("SELECT count(*) FROM t").fetchall() == [(0,)]
+        execute(MANY_ROWS.format(count=6000, after=0))
+        execute("PRAGMA wal_checkpoint")
+        assert reader.execute("SELECT count(*) FROM t").fetchall() == [(0,)] and os.path.getsize(path + "-wal") > 48 << 20
+        reader.execute("COMMIT")
+        wait_until(lambda: os.path.getsize(path + "-wal") < 1 << 20, "the space of the -wal to be free")
+        assert reader.execute("SELECT count(*) FROM t").fetchall() == [(6000,)]
+
+
 SCENES = scenes(served_while_frames_are_written, fresh_read_waits_only_for_its_database, long_chain_of_an_attached_process,
-                slow=(ended_in_the_middle,), soak=(any_size,))
+                slow=(ended_in_the_middle, wal_restarts_between_large_transactions, long_wal_shrinks_after_its_reader), soak=(any_size,))
