@@ -96,7 +96,7 @@ void Upkeep::seal_when_idle(Micros idle) {
 
 void Upkeep::checkpoint(DatabaseId db, Micros idle) {
   ApplyQueue& applying = databases_.applying();
-  if (wals_.size() > 2 * databases_.ledger().databases().size())
+  if (wals_.size() > 2 * applying.count())
     std::erase_if(wals_, [&applying](const auto& each) {
       return !each.second.checkpointing && !applying.image(each.first);
     });  // dropped
