@@ -152,7 +152,8 @@ class Table(NamedTuple):
 
 TABLES = {
     "large_database": Table(30, "MB", "one database | unit | {:,} MB | {:,} MB", lambda size: (large_database(size), large_database(10 * size))),
-    "many_databases": Table(50, "databases", "small databases | unit | {:,} | {:,}", lambda size: (many_databases(size), many_databases(10 * size))),
+    # A node keeps up to 42 databases open here, and checks the files of up to 256 a second. Both sizes are above these limits.
+    "many_databases": Table(300, "databases", "small databases | unit | {:,} | {:,}", lambda size: (many_databases(size), many_databases(10 * size))),
     "waiting_writers": Table(40, "processes", "{} waiting writers | unit | plain file | `hiqlite run`", waiting_writers),
 }
 
