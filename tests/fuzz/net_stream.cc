@@ -97,8 +97,7 @@ std::string receive(ByteView frames, ByteView lengths) {
     const Pair pair;
     std::shared_ptr<net::Connection> connection(
         new net::Connection(lane(), owner, net::Handshake::accept(identity(2), {}), nullptr));
-    FUZZ_REQUIRE(connection->stream_.open(connection) == 0);
-    FUZZ_REQUIRE(connection->stream_.adopt(pair.ours) == 0);
+    FUZZ_REQUIRE(connection->stream_.accept(connection, pair.ours) == 0);
     FUZZ_REQUIRE_OK(connection->connected());
     // The peer: the same handshake without a socket.
     net::Handshake peer = net::Handshake::dial(identity(1), {}, base::NodeId(2), Channel::kData, 1);
