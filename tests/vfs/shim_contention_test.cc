@@ -173,7 +173,7 @@ TEST(ShimContention, WriterThatNeverRests_WalStaysShort) {
     std::atomic<bool> ended{false};
     for (int n = 0; n < kBetween || !ended.load(); ++n, ++commits) {
       if (n == kBetween / 2)
-        world.database("app.db").checkpoint([&ended](const base::Status& status) {
+        checkpoint_all(world.database("app.db"), [&ended](const base::Status& status) {
           EXPECT_TRUE(status) << status.error().message;
           ended.store(true);
         });

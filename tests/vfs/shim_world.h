@@ -252,4 +252,13 @@ class World {
 // Code of ours in an extended code: code(SQLITE_BUSY, Code::kNoQuorum) == SQLITE_BUSY | (71 << 8).
 int code(int primary, base::Code ours);
 
+// Runs all steps, as the node does. A checkpoint has several if writers add much during a slow sync.
+inline void checkpoint_all(vfs::Database& database, const std::function<void(const base::Status&)>& done) {
+  database.checkpoint([&database, done](const base::Status& status) {
+    const bool goes_on =
+        !status && (status.error().code == base::Code::kBusy || status.error().code == base::Code::kTimeout);
+    goes_on ? checkpoint_all(database, done) : done(status);
+  });
+}
+
 }  // namespace shim_test

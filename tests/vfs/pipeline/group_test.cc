@@ -216,7 +216,7 @@ TEST_F(ShimGroup, CheckpointThatCannotEndBesideWriters_DrainsThePipeline) {
   std::atomic<bool> ended{true};
   EXPECT_TRUE(eventually([&] {
     if (ended.exchange(false))
-      world.database("app.db").checkpoint([&ended](const base::Status& status) { ended = status.has_value(); });
+      checkpoint_all(world.database("app.db"), [&ended](const base::Status& status) { ended = status.has_value(); });
     return !is_admitted();
   }));
   EXPECT_EQ(reader.exec("COMMIT"), SQLITE_OK);

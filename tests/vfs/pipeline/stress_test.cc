@@ -40,7 +40,7 @@ class SlowLog {
 
 void checkpoint(Scene& scene) {
   std::promise<base::Status> done;
-  scene.world.database("app.db").checkpoint([&done](const base::Status& status) { done.set_value(status); });
+  checkpoint_all(scene.world.database("app.db"), [&done](const base::Status& status) { done.set_value(status); });
   EXPECT_TRUE(done.get_future().get());
 }
 
