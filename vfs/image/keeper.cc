@@ -113,9 +113,12 @@ void close_parked_that_only_others_use(std::vector<Parked>& files) {
   std::set<int> parked_descriptors;
   for (const Parked& file : files) parked_descriptors.insert(file.fd);
   std::set<std::pair<dev_t, ino_t>> used;
-  for (const int fd : *descriptors)
-    if (struct stat info{}; !parked_descriptors.contains(fd) && ::fstat(fd, &info) == 0)
+  for (const int fd : *descriptors) {
+    const std::string link =
+        "/proc/self/fd/" + std::to_string(fd);  // not fstat(): another thread may close it meanwhile
+    if (struct stat info{}; !parked_descriptors.contains(fd) && ::stat(link.c_str(), &info) == 0)
       used.emplace(info.st_dev, info.st_ino);
+  }
   std::erase_if(files, [&used](const Parked& file) {
     // A reader may have opened the file since the descriptors were listed.
     if (used.contains({file.device, file.inode}) || locked_by_connection(file.fd, kShmRead0, 5)) return false;
