@@ -1,6 +1,7 @@
 // The parent rule (R6) and chains (R15), decided from metadata.
 #include "node/apply/ledger.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -81,6 +82,11 @@ const Ledger::Database* Ledger::find(const std::string& name) const {
 
 bool Ledger::chain_open() const { return !chained_.empty() && !PLANTED_BUG("floor_inside_chain"); }
 
+bool Ledger::chains_should_pause() const {
+  return chain_open() && std::all_of(chained_.begin(), chained_.end(),
+                                     [this](const auto& open) { return open.second < 2 * largest_ended_; });
+}
+
 const Ledger::Chain* Ledger::chain_of(base::DatabaseId id) const {
   const Database* const database = find(id);
   return database != nullptr && database->chain ? &*database->chain : nullptr;
@@ -119,8 +125,10 @@ Decision Ledger::decide(const base::Entry& entry) {
     decision.payload = entry.payload;
     decide_data(entry, decision);
   }
-  std::erase_if(chained_, [this](base::DatabaseId id) { return chain_of(id) == nullptr; });
-  if (chained_.empty()) chained_bytes_ = 0;
+  for (const auto& [id, bytes] : chained_)
+    if (chain_of(id) == nullptr) largest_ended_ = std::max(largest_ended_, bytes);
+  std::erase_if(chained_, [this](const auto& open) { return chain_of(open.first) == nullptr; });
+  if (chained_.empty()) largest_ended_ = 0;
   decision.granted = shared_->take_granted();
   decision.messages = shared_->take_messages();
   return decision;
@@ -267,8 +275,8 @@ void Ledger::decide_part(const base::Entry& entry, Decision& decision) {
   }
   std::optional<Chain>& chain = it->second.chain;
   if (part->number == 0) {
-    chain = Chain{part->origin, part->lease_term, part->lease, {}, 0, chained_bytes_};
-    chained_.insert(part->db);
+    chain = Chain{part->origin, part->lease_term, part->lease, {}};
+    chained_[part->db] = 0;
   }
   const bool continues = chain && chain->origin == part->origin && chain->term == part->lease_term &&
                          chain->lease == part->lease && chain->parts.size() == part->number &&
@@ -277,9 +285,8 @@ void Ledger::decide_part(const base::Entry& entry, Decision& decision) {
     make_void(decision, "part " + std::to_string(part->number) + " continues no chain");
     return;
   }
-  chain->bytes += entry.payload->size();
-  chained_bytes_ += entry.payload->size();
-  chain->parts.push_back({entry.id, chain->bytes <= kChainBytesKeptMax ? entry.payload : nullptr});
+  const std::uint64_t bytes = chained_[part->db] += entry.payload->size();
+  chain->parts.push_back({entry.id, bytes <= kChainBytesKeptMax ? entry.payload : nullptr});
 }
 
 void Ledger::decide_abort(const base::Entry& entry) {

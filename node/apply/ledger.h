@@ -7,7 +7,6 @@
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -77,8 +76,6 @@ class Ledger {
     base::Term term;
     base::LeaseId lease;
     std::vector<PartRef> parts;
-    std::uint64_t bytes = 0;
-    std::uint64_t overlapped = 0;  // bytes of other chains before it, since no chain was open
   };
   struct Database {
     base::DatabaseId id;
@@ -110,8 +107,11 @@ class Ledger {
   [[nodiscard]] const std::map<base::DatabaseId, Database>& databases() const { return databases_; }
   // No catalogue can be taken while a chain is open (R15).
   [[nodiscard]] bool chain_open() const;
-  [[nodiscard]] const std::set<base::DatabaseId>& chained() const { return chained_; }  // have an open chain
-  [[nodiscard]] const Chain* chain_of(base::DatabaseId id) const;                       // null: none is open
+  // Whether a new chain would put off the next catalogue: a chain has ended beside open chains, and none of those is twice as large.
+  [[nodiscard]] bool chains_should_pause() const;
+  // The databases that have an open chain, and the bytes of its parts.
+  [[nodiscard]] const std::map<base::DatabaseId, std::uint64_t>& chained() const { return chained_; }
+  [[nodiscard]] const Chain* chain_of(base::DatabaseId id) const;  // null: none is open
   [[nodiscard]] Catalogue catalogue() const;
 
  private:
@@ -133,8 +133,8 @@ class Ledger {
   base::Index last_drop_;
   std::map<base::DatabaseId, Database> databases_;
   std::map<std::string, base::DatabaseId> names_;
-  std::set<base::DatabaseId> chained_;
-  std::uint64_t chained_bytes_ = 0;  // of parts, since chained_ was empty
+  std::map<base::DatabaseId, std::uint64_t> chained_;
+  std::uint64_t largest_ended_ = 0;  // bytes of a chain, since chained_ was empty
 };
 
 }  // namespace node

@@ -13,7 +13,7 @@ constexpr base::Micros kStageRetry = 20 * base::kMillisecond;
 void Staging::go_on() {
   if (site_.life.over()) return;
   const Ledger& ledger = databases_.ledger();
-  for (const base::DatabaseId db : ledger.chained())
+  for (const auto& [db, bytes] : ledger.chained())
     if (const auto& parts = ledger.chain_of(db)->parts; !parts.empty()) work_.try_emplace(db, Work{parts.front().id});
   for (auto it = work_.begin(); it != work_.end();)
     it = it->second.busy || step(it->first, it->second) ? std::next(it) : work_.erase(it);

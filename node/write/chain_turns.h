@@ -1,5 +1,5 @@
 // ChainTurns: a sync point can only be recorded between chains (R15), so chains of several databases that always overlap would keep the
-// log from being compacted. When they have overlapped for long, a large transaction of this node waits until no other is open. Loop lane.
+// log from being compacted. So a large transaction of this node waits while Ledger::chains_should_pause(). Loop lane.
 #pragma once
 
 #include <map>
@@ -28,8 +28,6 @@ class ChainTurns {
     base::Micros until = 0;  // 0: its turn has come
     std::vector<Proposal> proposals;
   };
-
-  [[nodiscard]] bool pause_is_due() const;
 
   Site& site_;
   const Databases& databases_;

@@ -235,6 +235,48 @@ TEST(Ledger, Chain_IsEffectiveByItsFinalOnly) {
   EXPECT_FALSE(script.ledger.chain_open());
 }
 
+// Two databases, whose chains grow by parts of one size.
+struct OverlappingChains : ::testing::Test {
+  void grow(pages::Tx& tx, int parts) {
+    for (int i = 0; i < parts; ++i) script.data(pages::encode(part_of(tx, tx.header.part_count++)));
+  }
+  void commit(pages::Tx& tx) {
+    ASSERT_EQ(script.data(pages::encode(tx)).effect, Effect::kPublish);
+    tx = script.tx(tx.header.db, 1);
+  }
+  [[nodiscard]] bool pauses() const { return script.ledger.chains_should_pause(); }
+
+  Script script;
+  pages::Tx a = script.tx(script.begin(), 1);
+  pages::Tx b = script.tx(script.create("b.db").db, 1);
+};
+
+TEST_F(OverlappingChains, OfSimilarSize_PauseAfterOneOfEach) {
+  for (int round = 0; round < 2; ++round) {
+    grow(a, 8);
+    grow(b, 1);
+    EXPECT_FALSE(pauses());
+    commit(a);
+    EXPECT_TRUE(pauses());
+    grow(b, 9);
+    EXPECT_TRUE(pauses());
+    commit(b);
+    EXPECT_FALSE(pauses());
+  }
+}
+
+TEST_F(OverlappingChains, ShortOnesBesideALongOne_PauseOnlyAfterIt) {
+  grow(a, 5);
+  for (int round = 0; round < 10; ++round) {
+    grow(b, 2);
+    commit(b);
+    EXPECT_FALSE(pauses());
+  }
+  grow(b, 1);
+  commit(a);
+  EXPECT_TRUE(pauses());
+}
+
 TEST(Ledger, ChainCutByALaterTerm_FinalIsVoid) {
   Script script;
   const base::DatabaseId db = script.begin();
