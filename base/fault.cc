@@ -42,6 +42,7 @@ const std::vector<FaultPointInfo>& table() {
       {"driver.take",
        "what the consensus core wants done is being done: its messages are on their way, its entries are not"},
       {"exec.batch", "the requests of a batch have run, their transaction is open"},
+      {"shim.fields", "a write on pending pages needs the private fields of SQLite; with a fault they are not found"},
       {"shim.spill", "a page of a large transaction is written to the file of its private WAL"},
       {"attached.take_turn",
        "an attached process asks for the turn; an error makes the owner answer as one without a pipeline"},

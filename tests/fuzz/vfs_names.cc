@@ -1,17 +1,17 @@
 // Fuzz target: from the name that a program opens to a database (vfs/shim/names.h), over the system's SQLite for URI parameters. A driver that knows
 // URIs and one that passes them literally mean the same; a name that is accepted is a file name of ours; page 1 of a new database is one that
-// SQLite opens, in WAL mode, empty and sound. Around a blind insert (vfs/shim/blind_insert.h), we skip the comments that SQLite skips.
+// SQLite opens, in WAL mode, empty and sound. In a write (vfs/snapshot/call_finder.h), we skip what SQLite skips, and find each call.
 //
 // input: choice u8: 0 parameters { name \0 key \0 value \0 ... }, 1 literal text, 2 database name, 3 page 1 (size u8, auto_vacuum u8, name),
-//        4 the text around an insert { before \0 after }
+//        4 the text around an insert { before \0 after }, and in its VALUES
 #include <cstring>
 
 #include "base/sqlite.h"
 #include "pages/sums.h"
 #include "tests/fuzz/fuzz.h"
 #include "tests/fuzz/system_sqlite.h"
-#include "vfs/shim/blind_insert.h"
 #include "vfs/shim/names.h"
+#include "vfs/snapshot/call_finder.h"
 
 // The system's SQLite and not the table of routines, which a host would have filled.
 #undef sqlite3_create_filename
@@ -161,12 +161,31 @@ int statements_in(sqlite3* db, const std::string& text) {
   return count;
 }
 
+std::optional<vfs::NameSet> calls_of(const std::string& sql) {
+  static auto* const finder = new vfs::CallFinder(base::Connection(database_with_table()));
+  return finder->calls_of(sql.c_str(), vfs::CallFinder::ForeignKeys::kOff);
+}
+
+void check_calls(const std::string& sql) {
+  static sqlite3* const db = database_with_table();
+  std::optional<vfs::NameSet> calls = calls_of(sql);
+  if (!calls) return;
+  const auto is_foreseen = [](void* names, int action, const char*, const char* function, const char*, const char*) {
+    FUZZ_REQUIRE(action != SQLITE_FUNCTION ||
+                 vfs::have_common_name(vfs::name_set({function}), *static_cast<vfs::NameSet*>(names)));
+    return SQLITE_OK;
+  };
+  sqlite3_set_authorizer(db, is_foreseen, &*calls);
+  FUZZ_REQUIRE(statements_in(db, sql) == 1);
+}
+
 void check_comments(const std::string& text) {
   static sqlite3* const db = database_with_table();
+  check_calls("INSERT INTO t VALUES (" + text + ")");
   const std::string before = text.substr(0, text.find('\0'));
   const std::string after = before.size() < text.size() ? &text[before.size() + 1] : "";
   const std::string sql = before + "INSERT INTO t VALUES (1);" + after;
-  if (vfs::blindness_of(db, sql.c_str(), false) != vfs::Blindness::kNone) {
+  if (calls_of(sql)) {
     fuzz::accepted();
     // To SQLite, "/*" as the last two bytes is a syntax error of the next statement. That does no harm.
     return FUZZ_REQUIRE(statements_in(db, sql + " ") == 1);
@@ -207,6 +226,7 @@ std::vector<fuzz::Seed> fuzz::seeds() {
       {"path", text(2, "../app.db"sv)},
       {"valid-comments", text(4, " -- a\n/* b **/\t\f\0\r/*/ c */ -- d"sv)},
       {"valid-open-comment", text(4, "/**/\0 /* SELECT 1"sv)},
+      {"calls", text(4, "[abs] /**/ (?1) LIKE 'a''(' COLLATE nocase OR $a(') || hex(current_date) || ''"sv)},
       {"second-statement", text(4, "--\n\0/* */ SELECT 1"sv)},
       {"valid-page", text(3, "\3\1app.db"sv)},
       {"valid-page-large", text(3, "\7\2app.db"sv)},

@@ -76,6 +76,55 @@ TEST_P(ShimPostponed, OpenCursor_NeverShowsRowsOfAFailedCommit) {
   expect_rows("2");
 }
 
+TEST_P(ShimPostponed, OpenBlob_NeverShowsRowsOfAFailedCommit) {
+  ASSERT_EQ(db_.exec("INSERT INTO main.t VALUES ('old'); INSERT INTO two.t VALUES ('old')"), SQLITE_OK);
+  world_.gate().fail_all(OutcomeKind::kNotApplied, Code::kNoQuorum, "because of the test");
+  for (const char* const end : {"COMMIT", "INSERT INTO main.t VALUES (1); INSERT INTO two.t VALUES (1); COMMIT"}) {
+    ASSERT_EQ(db_.exec("BEGIN IMMEDIATE; UPDATE " + table() + " SET x = 'new'"), SQLITE_OK);
+    sqlite3_blob* blob = nullptr;
+    ASSERT_EQ(sqlite3_blob_open(db_.get(), GetParam().c_str(), "t", "x", 1, 0, &blob), SQLITE_OK);
+    EXPECT_NE(db_.exec(end), SQLITE_OK);
+    EXPECT_EQ(db_.rows("SELECT x FROM " + table()).find("new"), std::string::npos) << end;
+    std::string text = "...";
+    static_cast<void>(sqlite3_blob_read(blob, text.data(), 3, 0));
+    EXPECT_NE(text, "new") << end;
+    sqlite3_blob_close(blob);
+    EXPECT_EQ(db_.rows("SELECT x FROM " + table()), "old");
+  }
+}
+
+TEST_P(ShimPostponed, QueryWhoseFunctionCommits_NeverShowsRowsOfAFailedCommit) {
+  ASSERT_EQ(db_.exec("INSERT INTO " + table() + " VALUES (1), (2)"), SQLITE_OK);
+  std::function<void()> write = [&] { EXPECT_NE(db_.exec(fill(5) + "COMMIT"), SQLITE_OK); };
+  const auto call = [](sqlite3_context* context, int, sqlite3_value**) {
+    (*static_cast<std::function<void()>*>(sqlite3_user_data(context)))();
+  };
+  ASSERT_EQ(sqlite3_create_function(db_.get(), "write", 0, SQLITE_UTF8, &write, call, nullptr, nullptr), SQLITE_OK);
+  world_.gate().fail_all(OutcomeKind::kNotApplied, Code::kNoQuorum, "because of the test");
+  EXPECT_NE(db_.rows("SELECT count(*) FROM " + table() + " WHERE x > 1 OR write() IS NULL"), "7");
+  expect_rows("2");
+}
+
+// SQLite rolls back between its phases, and the blob keeps the read lock.
+TEST_P(ShimPostponed, PlainFileThatFailsUnderABlob_LeavesNoRowAndNoLock) {
+  ASSERT_EQ(db_.exec("ATTACH 'file:plain.db?vfs=unix' AS plain; CREATE TABLE plain.p(x); INSERT INTO " + table() +
+                     " VALUES ('old')"),
+            SQLITE_OK);
+  sqlite3_blob* blob = nullptr;
+  ASSERT_EQ(sqlite3_blob_open(db_.get(), GetParam().c_str(), "t", "x", 1, 0, &blob), SQLITE_OK);
+  sqlite3_file* plain = nullptr;
+  ASSERT_EQ(sqlite3_file_control(db_.get(), "plain", SQLITE_FCNTL_FILE_POINTER, &plain), SQLITE_OK);
+  sqlite3_io_methods failing = *plain->pMethods;
+  failing.xSync = [](sqlite3_file*, int) { return SQLITE_IOERR_FSYNC; };
+  const sqlite3_io_methods* const real = std::exchange(plain->pMethods, &failing);
+  EXPECT_EQ(db_.exec(fill(5) + "INSERT INTO p VALUES (1); COMMIT"), SQLITE_IOERR_FSYNC);
+  plain->pMethods = real;
+  EXPECT_NE(db_.rows("SELECT count(*) FROM " + table()), "6");
+  EXPECT_EQ(Db(file()).exec("PRAGMA busy_timeout = 0; DELETE FROM t WHERE 0"), SQLITE_OK);
+  sqlite3_blob_close(blob);
+  expect_rows("1");
+}
+
 TEST_P(ShimPostponed, ChangesInBoth_AreBothRefused) {
   const int proposals = world_.gate().proposals();
   EXPECT_EQ(db_.exec("BEGIN IMMEDIATE; INSERT INTO main.t VALUES (1); INSERT INTO two.t VALUES (1); COMMIT"),

@@ -14,6 +14,7 @@
 #include "vfs/shim/postponed_commit.h"
 #include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
+#include "vfs/snapshot/confirmation.h"
 
 namespace vfs {
 namespace {
@@ -126,6 +127,7 @@ int ConnectionLock::acquire(base::Micros patience) {
   }
   if (tip) {
     waits_since_ = refused_at_ = 0;
+    pending_group_ = tip->layers.empty() ? 0 : tip->layers.back()->group;
     connection_.tip = std::move(*tip);
     state_ = State::kEarly;
     return SQLITE_OK;
@@ -152,6 +154,7 @@ std::optional<Tip> ConnectionLock::before_read() {
   Activity& activity = connection_.activity;
   if (db == nullptr || !connection_.writable) {
     activity.find_statement_if_seldom();
+    locals_->early.await_their_base(connection_);
     activity.enter(Phase::kReads);
     return std::nullopt;
   }
@@ -167,6 +170,7 @@ std::optional<Tip> ConnectionLock::before_read() {
     if (guess_.transaction_writes() && !(tip = reserve())) guess_.give_up();
     if (!tip) catch_up(connection_);
   }
+  if (!tip && early_refusal_ == SQLITE_OK) locals_->early.await_their_base(connection_);
   if (is_explicit) guess_.begin_transaction(base::now());
   if (!is_early() && early_refusal_ == SQLITE_OK) activity.enter(Phase::kReads);
   return tip;
@@ -225,6 +229,8 @@ int ConnectionLock::lock() {
     wait_.expect_sleep();
   }
   if (rc != SQLITE_OK) return rc;
+  if (pending_group_ != 0 && (connection_.view.admitted != Admitted::kNobody || is_fully_pipelined(connection_)))
+    locals_->early.add(connection_, pending_group_);
   state_ = State::kWriting;
   connection_.activity.begin_work(guess_.statement_commits() ? Activity::EndedBy::kStatement
                                                              : Activity::EndedBy::kApplication);
@@ -237,6 +243,7 @@ int ConnectionLock::lock() {
 // Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
 void ConnectionLock::release() {
   locals_->unlocked(this);
+  locals_->early.remove(connection_);
   if (const NodeUse use(*connection_.node); use) connection_.database->unlock(connection_);
   connection_.clear_doom();
   connection_.activity.end_work();
@@ -252,6 +259,7 @@ void ConnectionLock::end_write() {
 void ConnectionLock::pass_on() {
   CHECK(state_ == State::kWriting);
   locals_->unlocked(this);
+  locals_->early.remove(connection_);
   passed_on_ = true;
 }
 
@@ -283,7 +291,7 @@ int lock_writer(ShimConnection& connection) {
 void unlock_writer(ShimConnection& connection) {
   if (!connection.lock.is_writing()) return;
   forget_postponed(connection);
-  if (connection.postponed == Postponed::kFrames) {
+  if (connection.postponed == Postponed::kFrames && !rolls_back_under_reader(connection)) {
     connection.postponed = Postponed::kUnlocked;
     return;
   }
@@ -294,7 +302,7 @@ void unlock_writer(ShimConnection& connection) {
   }));
   connection.lock.end_write();
   connection.postponed = Postponed::kNo;
-  if (!is_fully_pipelined(connection)) connection.view.blindness = Blindness::kNone;
+  if (connection.view.admitted == Admitted::kStatement) connection.view.admitted = Admitted::kNobody;
   connection.capture.reset();
   connection.joined = {};
 }

@@ -82,9 +82,10 @@ class ConnectionLock {
   BusyWait wait_;
   State state_ = State::kNone;
   bool passed_on_ = false;
-  int early_refusal_ = SQLITE_OK;  // before_read() has not got the lock; SQLite hears that when it asks
-  base::Micros waits_since_ = 0;   // the first of the requests that were refused in a row; 0: the last one was not
-  base::Micros refused_at_ = 0;    // when the cluster last failed to answer; 0: it has answered since
+  std::uint64_t pending_group_ = 0;  // the newest that was ahead of the lock; 0: none
+  int early_refusal_ = SQLITE_OK;    // before_read() has not got the lock; SQLite hears that when it asks
+  base::Micros waits_since_ = 0;     // the first of the requests that were refused in a row; 0: the last one was not
+  base::Micros refused_at_ = 0;      // when the cluster last failed to answer; 0: it has answered since
 };
 
 // SQLite's lock and unlock of WRITE: ConnectionLock, with the beginning and the end of the transaction.

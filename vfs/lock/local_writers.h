@@ -1,9 +1,11 @@
 // LocalWriters: what the connections of one database in this process know about each other. It decides only how long a
-// connection waits for the write lock, never who gets it. Any thread.
+// connection waits, never who gets the write lock. Any thread.
 #pragma once
 
 #include <atomic>
 #include <thread>
+
+#include "vfs/lock/early_holders.h"
 
 namespace vfs {
 
@@ -31,6 +33,7 @@ class LocalWriters {
 
   // What a new connection expects of its transactions: what was last seen on another one (WriteGuess).
   std::atomic<int> expected{0};
+  EarlyHolders early;
 
  private:
   std::atomic<std::thread::id> first_thread_{};

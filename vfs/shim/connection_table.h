@@ -15,6 +15,7 @@
 #include "base/sqlite.h"
 #include "vfs/process/fork.h"
 #include "vfs/shim.h"
+#include "vfs/snapshot/self_contained.h"
 
 namespace vfs {
 
@@ -35,6 +36,7 @@ class BoundNode {
   [[nodiscard]] base::Error stopped_error() const;
 
   // Call these inside a NodeUse.
+  KnownCalls& known_calls() { return known_calls_; }
   void add(ShimConnection& connection);
   void add_writers(const sqlite3* db, const ShimConnection* except, std::vector<ShimConnection*>& found);
   void add_names(const sqlite3* db, std::vector<std::string>& found);
@@ -51,6 +53,7 @@ class BoundNode {
   const unsigned made_at_ = fork_count();
   const NodeBinding binding_;
   const std::string db_dir_;
+  KnownCalls known_calls_;
   std::atomic<bool> stopped_{false};
   std::atomic<int> inside_{0};
   base::Mutex mutex_;

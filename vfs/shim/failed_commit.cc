@@ -94,7 +94,10 @@ int wal_code(ShimConnection& connection, int code) {
 int final_commit_code(ShimConnection& connection, int code) {
   if (code == SQLITE_OK) return code;
   const CommitCaller caller = commit_caller(connection.db);
-  if (is_busy_code(code) && expects_open_transaction(connection, caller))
+  // A blob handle keeps its page, also of a failed commit. Only after an I/O error does SQLite refuse to read that page.
+  const bool blob_reads_on =
+      (connection.postponed == Postponed::kUnlocked || connection.view.base_failed) && has_reading_blob(connection.db);
+  if (is_busy_code(code) && (blob_reads_on || expects_open_transaction(connection, caller)))
     return report_rollback(connection, cause_of(connection, code));
   note_ignored_failure(connection, caller, code);
   return code;

@@ -24,6 +24,7 @@
 #include "vfs/shim/postponed_commit.h"
 #include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
+#include "vfs/snapshot/confirmation.h"
 
 namespace vfs {
 namespace {
@@ -313,8 +314,8 @@ void end_transaction(ShimConnection& connection) {
   if (connection.postponed != Postponed::kNo) {
     // SQLite has these pages as committed ones, in its cache and under open cursors.
     snapshot.state = {};
-    if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
-    return;
+    snapshot.own_commit_failed = true;
+    return stop_open_readers(connection);
   }
   // SQLite refuses another page size by itself, with a text that names neither the cause nor the remedy.
   if (connection.backup_target && !connection.failure.told && !connection.is_executor())
@@ -322,27 +323,14 @@ void end_transaction(ShimConnection& connection) {
                     ": a backup into it has changed nothing. If SQLite calls the database read-only, the source has "
                     "another page size than " +
                     std::to_string(connection.page_size) + "; hql_import() into a new database takes any");
-  // What a blind insert has seen changes nothing in its result.
-  if (!snapshot.saw_pending || connection.tip.mode != PipelineMode::kFull || await_base(connection)) return;
-  // Open cursors would go on in cached pages.
-  if (has_open_cursor(connection.db)) sqlite3_interrupt(connection.db);
-  if (connection.failure.told) return;  // its statement or its commit has said so
-  // Not a BUSY code: SQLite would take the lock again, and nobody would hear of it.
-  connection.failure.untold = base::make_error(
-      base::Code::kLostWrite, "database " + connection.name +
-                                  ": the last transaction has seen one that then failed (pipeline=full), so its "
-                                  "rows and errors do not count; run it again");
+  confirm_result(connection);
 }
 
 int confirm_commit(ShimConnection& connection) {
-  if (connection.postponed == Postponed::kUnlocked) {
-    const int rc = commit_postponed(connection);
-    unlock_writer(connection);
-    return rc;
-  }
-  if (!connection.view.base_failed || !connection.failure.untold) return SQLITE_OK;
-  connection.failure.untold.reset();
-  return final_commit_code(connection, refuse_commit(connection, base_failure(connection)));
+  if (connection.postponed != Postponed::kUnlocked) return confirm_empty_commit(connection);
+  const int rc = commit_postponed(connection);
+  unlock_writer(connection);
+  return rc;
 }
 
 }  // namespace vfs

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <initializer_list>
 #include <optional>
+#include <utility>
 
 #include "base/text/ascii.h"
 #include "base/text/c_locale.h"
@@ -98,20 +99,41 @@ bool has_running_statement(sqlite3* db) {
   return false;
 }
 
+sqlite3_stmt* only_running_statement(sqlite3* db) {
+  sqlite3_stmt* running = nullptr;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
+    if (sqlite3_stmt_busy(at) != 0 && std::exchange(running, at) != nullptr) return nullptr;
+  return running;
+}
+
+const char* first_word_of(sqlite3_stmt* statement) {
+  const char* const sql = sqlite3_sql(statement);
+  std::string_view text = base::without_leading_space(sql != nullptr ? sql : "");
+  while (text.starts_with(';')) text = base::without_leading_space(text.substr(1));
+  return text.data();
+}
+
+bool has_reading_blob(sqlite3* db) {
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
+    if (sqlite3_stmt_busy(at) != 0 && sqlite3_stmt_readonly(at) != 0 && sqlite3_sql(at) == nullptr) return true;
+  return false;
+}
+
 bool has_open_cursor(sqlite3* db) {
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at))
     if (sqlite3_stmt_busy(at) != 0 && sqlite3_stmt_readonly(at) != 0 && sqlite3_data_count(at) > 0) return true;
   return false;
 }
 
+bool keeps_snapshot(sqlite3* db) {
+  return has_open_cursor(db) || (has_running_statement(db) && only_running_statement(db) == nullptr);
+}
+
 CommitCaller running_commit_statement(sqlite3* db) {
   CommitCaller caller = CommitCaller::kOther;
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
-    const char* sql = sqlite3_stmt_busy(at) != 0 ? sqlite3_sql(at) : nullptr;
-    if (sql == nullptr) continue;
-    std::string_view text = base::without_leading_space(sql);
-    while (text.starts_with(';')) text = base::without_leading_space(text.substr(1));
-    sql = text.data();
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    const char* const sql = first_word_of(at);
     if (begins_with(sql, "RELEASE")) return CommitCaller::kRelease;
     if (begins_with(sql, "COMMIT") || begins_with(sql, "END")) caller = CommitCaller::kCommit;
   }

@@ -18,8 +18,15 @@ bool checkpoint_is_automatic(sqlite3* db);
 // Whether xSleep was called by sqlite3_sleep(), and so by the application.
 bool is_inside_sleep();
 bool has_running_statement(sqlite3* db);
+// Null also when there are several.
+sqlite3_stmt* only_running_statement(sqlite3* db);
+// The text from its first keyword on. Empty for the statement behind a blob handle.
+const char* first_word_of(sqlite3_stmt* statement);
+bool has_reading_blob(sqlite3* db);
 // Whether a statement that only reads stands on a row.
 bool has_open_cursor(sqlite3* db);
+// Whether the snapshot will outlive the transaction that is ending: a statement stands on a row or inside a function, or a blob is open.
+bool keeps_snapshot(sqlite3* db);
 
 // Who makes the running commit, and so who hears of its failure.
 enum class CommitCaller : std::uint8_t {

@@ -25,6 +25,7 @@
 #include "vfs/snapshot/memory_map.h"
 #include "vfs/snapshot/private_wal.h"
 #include "vfs/snapshot/read_pin.h"
+#include "vfs/snapshot/self_contained.h"
 #include "vfs/snapshot/snapshot.h"
 
 namespace vfs {
@@ -124,8 +125,8 @@ class ShimConnection final : public Connection {
   Activity activity;
 
   // --- the write transaction ---
-  Tip tip;                                 // what came with the write lock, without the layers
-  std::shared_ptr<BlindStatements> blind;  // once it was needed
+  Tip tip;  // what came with the write lock, without the layers
+  WriteClassifier classifier;
   Capture capture;
   base::Bytes joined;          // join()
   std::optional<Fence> fence;  // from the URI

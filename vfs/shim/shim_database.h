@@ -23,8 +23,8 @@
 
 namespace vfs {
 
-class BlindStatements;
 class OpenFiles;
+struct SharedCallFinder;
 
 struct DatabaseParams {
   base::Env* env = nullptr;
@@ -108,12 +108,12 @@ class ShimDatabase {
   // Another process owns the node.
   [[nodiscard]] virtual bool is_attached() const { return false; }
   // Shared by the connections of this process, and closed with the last one.
-  [[nodiscard]] std::shared_ptr<BlindStatements> blind_statements();
+  [[nodiscard]] std::shared_ptr<SharedCallFinder> call_finder();
 
  private:
   const std::shared_ptr<LocalWriters> local_writers_ = std::make_shared<LocalWriters>();
-  base::Mutex blind_mutex_;
-  std::weak_ptr<BlindStatements> blind_ GUARDED_BY(blind_mutex_);
+  base::Mutex finder_mutex_;
+  std::weak_ptr<SharedCallFinder> finder_ GUARDED_BY(finder_mutex_);
 };
 
 // Tells which activity (vfs/activity/slot.h) has the write lock.

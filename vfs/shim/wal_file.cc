@@ -117,6 +117,7 @@ int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noex
       std::memset(out, 0, static_cast<std::size_t>(amount));
       return SQLITE_OK;
     }
+    if (connection.view.own_commit_failed && at.frame > connection.view.own_frames) return SQLITE_ABORT_ROLLBACK;
     if (connection.lock.is_writing())
       if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);
     connection.activity.work().note_page();

@@ -5,16 +5,9 @@
 
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/shim_connection.h"
-#include "vfs/snapshot/blind_statements.h"
 
 namespace vfs {
 namespace {
-
-// The first byte of a page of a table b-tree. An overflow page begins with a page number, whose first byte is lower
-// while the database has fewer than kTypedPagesMax pages.
-constexpr std::byte kInteriorTablePage{5};
-constexpr std::byte kLeafTablePage{13};
-constexpr pages::PageNo kTypedPagesMax = 5 << 24;
 
 // The number of the newest layer that has the page, from 1. 0: none.
 std::size_t newest_with(const Snapshot& snapshot, pages::PageNo page) {
@@ -57,13 +50,9 @@ bool await_layers(ShimConnection& connection, std::size_t count) {
   return false;
 }
 
-// Whether SQLite may have the pending page now.
-bool may_see(const ShimConnection& connection, pages::PageNo page, base::ByteView image) {
-  if (!connection.lock.is_early() && !connection.lock.is_writing()) return false;
-  if (connection.view.blindness != Blindness::kButForKeys) return connection.view.blindness == Blindness::kWhole;
-  // Keys are in the pages of an index, and in their overflow pages.
-  const bool of_table = image[0] == kInteriorTablePage || image[0] == kLeafTablePage;
-  return page == 1 || (of_table && connection.tip.page_count < kTypedPagesMax);
+// Whether SQLite may have pending pages now.
+bool may_see(const ShimConnection& connection) {
+  return connection.view.admitted != Admitted::kNobody && (connection.lock.is_early() || connection.lock.is_writing());
 }
 
 int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableByteView out) {
@@ -71,12 +60,12 @@ int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableBy
   const std::size_t count = newest_with(snapshot, page);
   if (const int rc = assemble(connection, page, count, out); rc != SQLITE_OK) return rc;
   if (count <= snapshot.committed_layers) return SQLITE_OK;
-  if (may_see(connection, page, out)) {
+  if (may_see(connection)) {
     snapshot.saw_pending = true;
     return SQLITE_OK;
   }
   if (await_layers(connection, count)) return SQLITE_OK;
-  // Only a blind insert, which SQLite rolls back, or a cursor that has outlived its transaction.
+  // Only a cursor that has outlived its transaction.
   if (snapshot.base_failed) return report(&connection, base_failure(connection));
   return assemble(connection, page, snapshot.layers.size(), out);
 }
@@ -139,12 +128,12 @@ bool is_fully_pipelined(const ShimConnection& connection) {
 void admit_to_layers(ShimConnection& connection) {
   Snapshot& snapshot = connection.view;
   if (snapshot.layers.empty()) return;
-  if (is_fully_pipelined(connection)) {
-    snapshot.blindness = Blindness::kWhole;
-  } else if (connection.lock.is_early()) {
-    snapshot.blindness = blindness_of_running(connection);
+  if (connection.lock.is_early() && connection.classifier.is_self_contained(connection)) {
+    snapshot.admitted = Admitted::kStatement;
+  } else if (is_fully_pipelined(connection)) {
+    snapshot.admitted = Admitted::kTransactions;
   }
-  if (snapshot.blindness != Blindness::kNone) return;
+  if (snapshot.admitted != Admitted::kNobody) return;
   connection.activity.enter(Phase::kWaits);
   const bool published = await_base(connection);
   connection.activity.enter(connection.lock.is_early() ? Phase::kWrites : Phase::kReads);

@@ -7,8 +7,8 @@
 #include <vector>
 
 #include "base/bytes.h"
+#include "base/sqlite.h"
 #include "vfs/pipeline/transaction.h"
-#include "vfs/shim/blind_insert.h"
 
 namespace vfs {
 
@@ -25,6 +25,13 @@ struct StateName {
   }
 };
 
+// Who may read pending pages while it has the write lock.
+enum class Admitted : std::uint8_t {
+  kNobody,
+  kStatement,     // one self-contained write
+  kTransactions,  // pipeline=full
+};
+
 struct Snapshot {
   bool open = false;
   bool looks_again = false;  // SQLite finds a new header, so it releases its read lock and takes it again
@@ -35,8 +42,8 @@ struct Snapshot {
   FrameNo own_frames = 0;            // of the transactions that the connection has committed on it
   bool saw_pending = false;          // SQLite has pages of layers that may still fail
   bool base_failed = false;          // and they did
-  // Which pending pages the holder of the write lock gets without a wait. With pipeline=full: all.
-  Blindness blindness = Blindness::kNone;
+  bool own_commit_failed = false;    // after SQLite had taken its frames as committed
+  Admitted admitted = Admitted::kNobody;
 };
 
 // Waits until the real wal-index has a header, and has it recovered if none comes. Returns a SQLite code.
@@ -55,7 +62,7 @@ int fetch_for_sqlite(ShimConnection& connection, sqlite3_int64 offset, int amoun
 int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteView out);
 // Whether every transaction of the connection may run on pending pages: pipeline=full.
 bool is_fully_pipelined(const ShimConnection& connection);
-// A new snapshot stays on pending layers only with pipeline=full, or for a blind insert. Everybody else waits here
+// A new snapshot stays on pending layers only with pipeline=full, or for a self-contained write. Everybody else waits here
 // until the layers are published. If they fail or take long, the snapshot is that of the files, without the lock.
 void admit_to_layers(ShimConnection& connection);
 // Waits for all layers. False: one has failed.

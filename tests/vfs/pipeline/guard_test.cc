@@ -44,7 +44,7 @@ int copy(Db& from, Db& to) {
   return stepped == SQLITE_DONE ? finished : stepped;
 }
 
-// --- what is blind ------------------------------------------------------------------------------------------------------
+// --- what is self-contained ---------------------------------------------------------------------------------------------
 
 TEST_F(ShimGuard, UniqueError_NeverStemsFromAFailedEntry) {
   for (const char* const table : {"u(k UNIQUE)", "u(k PRIMARY KEY) WITHOUT ROWID", "u(k INTEGER PRIMARY KEY)"}) {
@@ -56,16 +56,6 @@ TEST_F(ShimGuard, UniqueError_NeverStemsFromAFailedEntry) {
     EXPECT_TRUE(answer.code == kLeaseLost || answer.code == SQLITE_OK) << answer;
     EXPECT_EQ(db.rows("SELECT count(*) FROM u"), answer.code == SQLITE_OK ? "1" : "0");
   }
-  expect_sound();
-}
-
-TEST_F(ShimGuard, UniqueKeysInOtherIndexPages_ShareAnEntry) {
-  ASSERT_EQ(first.exec("CREATE TABLE u(k UNIQUE);" + fill("u", 200, "printf('%03d%0100d', n, 0)")), SQLITE_OK);
-  Db& db = writer("INSERT INTO u VALUES ('199')");
-  in_flight("INSERT INTO u VALUES ('002')");
-  Job& job = behind(db, "INSERT INTO u VALUES ('199')");
-  decide(Fate::kCommits);
-  EXPECT_EQ(job.answer().code, SQLITE_OK);
   expect_sound();
 }
 
@@ -101,68 +91,30 @@ TEST_F(ShimGuard, TemporaryTrigger_MakesAnInsertStrict) {
                     "RAISE(ABORT, 'seen'); END"),
             SQLITE_OK);
   predict(db, kNext);
-  EXPECT_NE(behind_a_failure(kPending, db, kNext).code, SQLITE_CONSTRAINT_TRIGGER);
+  EXPECT_EQ(behind_a_failure(kPending, db, kNext).code, SQLITE_OK);
   expect_sound();
 }
 
-// The text is a blind insert for every other connection.
+// The text is a self-contained write for every other connection.
 TEST_F(ShimGuard, TemporaryViewOfTheSameName_MakesAnInsertStrict) {
   Db& db = connect();
   ASSERT_EQ(db.exec("CREATE TEMP VIEW t AS SELECT 1 AS v; CREATE TEMP TRIGGER instead INSTEAD OF INSERT ON t BEGIN "
                     "UPDATE wide SET v = RAISE(ABORT, 'seen') WHERE v = 'new'; END"),
             SQLITE_OK);
   predict(db, kNext);
-  EXPECT_NE(behind_a_failure(kPendingWide, db, kNext).code, SQLITE_CONSTRAINT_TRIGGER);
-  expect_sound();
-}
-
-TEST_F(ShimGuard, NewTrigger_EndsTheBlindnessOfAKnownText) {
-  Db& db = writer(kNext);
-  in_flight("INSERT INTO t(v) VALUES ('kept')");
-  Job& blind = behind(db, kNext);
-  decide(Fate::kCommits);
-  ASSERT_EQ(blind.answer().code, SQLITE_OK);
-  ASSERT_EQ(db.exec("CREATE TRIGGER once BEFORE INSERT ON t WHEN EXISTS (SELECT 1 FROM t WHERE v = 'pending') "
-                    "BEGIN SELECT RAISE(ABORT, 'seen'); END"),
-            SQLITE_OK);
-  EXPECT_NE(behind_a_failure(kPending, db, kNext).code, SQLITE_CONSTRAINT_TRIGGER);
-  expect_sound();
-}
-
-TEST_F(ShimGuard, CheckOnTheRowid_EndsTheBlindness) {
-  ASSERT_EQ(first.exec("CREATE TABLE one(id INTEGER PRIMARY KEY CHECK (id = 1), v)"), SQLITE_OK);
-  const char* const sql = "INSERT INTO one(v) VALUES ('only')";
-  EXPECT_NE(behind_a_failure(sql, writer(sql), sql).code, SQLITE_CONSTRAINT_CHECK);
-  expect_sound();
-}
-
-TEST_F(ShimGuard, ForeignKeys_CountForTheConnectionThatEnforcesThem) {
-  ASSERT_EQ(first.exec("CREATE TABLE child(parent REFERENCES t); INSERT INTO t VALUES (1, 'kept')"), SQLITE_OK);
-  const char* const sql = "INSERT INTO child VALUES (1)";
-  Db& lax = writer(sql);
-  in_flight("INSERT INTO child VALUES (NULL)");
-  Job& blind = behind(lax, sql);
-  decide(Fate::kCommits);
-  ASSERT_EQ(blind.answer().code, SQLITE_OK);
-  Db& db = connect();
-  ASSERT_EQ(db.exec("PRAGMA foreign_keys=ON"), SQLITE_OK);
-  predict(db, sql);
-  EXPECT_NE(behind_a_failure("DELETE FROM t", db, sql).code, SQLITE_CONSTRAINT_FOREIGNKEY);
+  EXPECT_EQ(behind_a_failure(kPendingWide, db, kNext).code, SQLITE_OK);
   expect_sound();
 }
 
 // It has got the pending root page without waiting. A rollback drops only the pages that were written.
-TEST_F(ShimGuard, BlindInsertThatFails_LeavesNoPendingPageInTheCache) {
+TEST_F(ShimGuard, InsertThatFails_LeavesNoPendingPageInTheCache) {
   ASSERT_EQ(first.exec("CREATE TABLE strict(v NOT NULL);" + fill("strict", 3, "zeroblob(3000)")), SQLITE_OK);
   const char* const sql = "INSERT INTO strict VALUES (1), (NULL)";
   const char* const count = "BEGIN IMMEDIATE; SELECT count(*) FROM strict; ROLLBACK";
   Db& db = writer(sql);
   predict(db, count);
-  in_flight(fill("strict", 3, "zeroblob(3000)"));
-  EXPECT_EQ(db.exec(sql), SQLITE_CONSTRAINT_NOTNULL);
-  Job& job = start(db, count);
-  decide(Fate::kFails);
-  EXPECT_EQ(job.answer(), (Answer{SQLITE_OK, "3"}));
+  EXPECT_NE(behind_a_failure(fill("strict", 3, "zeroblob(3000)"), db, sql).code, SQLITE_OK);
+  EXPECT_EQ(run(db, count), (Answer{SQLITE_OK, "3"}));
   EXPECT_EQ(db.rows("SELECT count(*) FROM strict"), "3");
   expect_sound();
 }
@@ -297,10 +249,29 @@ TEST_F(ShimGuard, FullAndACursorOnAFailedBase_IsInterrupted) {
       Cursor cursor(db, "SELECT v FROM wide");
       decide(Fate::kFails);
       ASSERT_EQ(base.answer().code, kNoQuorum);
-      EXPECT_EQ(db.exec(end), end[0] == 'R' ? SQLITE_OK : kLeaseLost);
+      EXPECT_EQ(db.exec(end), kLeaseLost);
       EXPECT_EQ(cursor.rest(), (Answer{SQLITE_INTERRUPT, ""}));
     }
-    EXPECT_EQ(db.exec("SELECT * FROM cold"), end[0] == 'R' ? kLostWrite : SQLITE_OK);
+    EXPECT_EQ(db.rows("SELECT v FROM wide"), "old\nold\nold");
+  }
+  expect_sound();
+}
+
+TEST_F(ShimGuard, FullAndABlobOnAFailedBase_ReadsNoMore) {
+  for (const char* const end : {"ROLLBACK", "COMMIT", "DELETE FROM cold; COMMIT"}) {
+    SCOPED_TRACE(end);
+    Db& db = connect("full");
+    Job& base = in_flight(kPendingWide);
+    ASSERT_EQ(db.exec("BEGIN IMMEDIATE"), SQLITE_OK);
+    sqlite3_blob* blob = nullptr;
+    ASSERT_EQ(sqlite3_blob_open(db.get(), "main", "wide", "v", 3, 0, &blob), SQLITE_OK);
+    decide(Fate::kFails);
+    EXPECT_EQ(base.answer().code, kNoQuorum);
+    EXPECT_NE(db.exec(end), SQLITE_OK);
+    EXPECT_EQ(run(db, "SELECT v FROM wide").rows, "");
+    char letter = 0;
+    EXPECT_NE(sqlite3_blob_read(blob, &letter, 1, 0), SQLITE_OK) << letter;
+    sqlite3_blob_close(blob);
     EXPECT_EQ(db.rows("SELECT v FROM wide"), "old\nold\nold");
   }
   expect_sound();

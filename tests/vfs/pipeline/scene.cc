@@ -32,7 +32,10 @@ Answer run(Db& db, const std::string& sql) {
   };
   answer.code = sqlite3_exec(db.get(), sql.c_str(), add, &answer.rows, nullptr);
   if (answer.code != SQLITE_OK && sqlite3_get_autocommit(db.get()) == 0) {
-    EXPECT_EQ(db.exec("ROLLBACK"), SQLITE_OK);
+    if (const int withdrawn = db.exec("ROLLBACK"); withdrawn != SQLITE_OK) {
+      EXPECT_EQ(withdrawn, kLeaseLost);
+      answer.code = withdrawn;
+    }
   }
   return answer;
 }

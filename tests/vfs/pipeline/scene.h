@@ -103,6 +103,7 @@ class Scene {
   void clear();
 
   std::size_t entries() { return world.gate().committed("app.db").size(); }
+  std::uint64_t commit_waits() { return world.database("app.db").status().commit_waits; }
   // Stock SQLite finds the file sound, and it is what the log says. Stops the node.
   void expect_sound();
 

@@ -141,9 +141,7 @@ TEST(ShimStress, RandomFailures_EveryAnswerIsTrue) {
       std::mt19937 random(seed);
       const SlowLog log(scene, [&] {
         if (random() % 40 == 0)
-          scene.world.database("app.db").checkpoint([](const base::Status& status) {
-            EXPECT_TRUE(status || status.error().code == base::Code::kBusy);  // a step of a long checkpoint
-          });
+          checkpoint_all(scene.world.database("app.db"), [](const base::Status& status) { EXPECT_TRUE(status); });
         return random() % 4 == 0 ? static_cast<Fate>(random() % 7) : Fate::kCommits;
       });
       std::vector<std::future<std::vector<Call>>> threads;

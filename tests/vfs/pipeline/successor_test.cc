@@ -33,22 +33,22 @@ struct Successor {
 };
 
 const Successor kSuccessors[] = {
-    // blind
+    // self-contained
     {"INSERT INTO log(v) VALUES ('s')", Joins::kSafeAndFull},
     {"INSERT INTO log(v) VALUES ('s'), (NULL)", Joins::kNever},
     {"INSERT OR IGNORE INTO log(v) VALUES (NULL)", Joins::kNever},
-    // a unique index
-    {"INSERT INTO u VALUES ('s')", Joins::kFull},
+    {"INSERT INTO u VALUES ('s')", Joins::kSafeAndFull},
     {"INSERT INTO u VALUES ('p')", Joins::kNever},
-    {"INSERT INTO u VALUES ('old')", Joins::kFull},
+    {"INSERT INTO u VALUES ('old')", Joins::kSafeAndFull},
     {"INSERT OR IGNORE INTO u VALUES ('p')", Joins::kNever},
-    // strict
     {"INSERT INTO log VALUES (2, 's')", Joins::kNever},
-    {"INSERT INTO log(v) VALUES ('s') RETURNING id", Joins::kFull},
-    {"UPDATE hot SET n = n * 10", Joins::kFull},
+    {"UPDATE hot SET n = n * 10", Joins::kSafeAndFull},
     {"UPDATE hot SET n = 0 WHERE n = 1", Joins::kNever},
-    {"UPDATE cold SET n = n + 1", Joins::kFull},
-    {"UPDATE cold SET n = (SELECT n * 10 FROM hot)", Joins::kFull},
+    {"UPDATE cold SET n = n + 1", Joins::kSafeAndFull},
+    {"UPDATE cold SET n = (SELECT n * 10 FROM hot)", Joins::kSafeAndFull},
+    // the program gets control before the commit
+    {"INSERT INTO log(v) VALUES ('s') RETURNING id", Joins::kFull},
+    {"BEGIN; INSERT INTO u VALUES ('p'); COMMIT", Joins::kNever},
     {"BEGIN; INSERT INTO log(v) VALUES ('s'); SELECT max(id) FROM log; COMMIT", Joins::kFull},
     {"BEGIN IMMEDIATE; SELECT n FROM hot; UPDATE hot SET n = 7; ROLLBACK", Joins::kNever},
     {"BEGIN IMMEDIATE; SELECT n FROM hot; COMMIT", Joins::kNever},
@@ -117,15 +117,8 @@ class ShimSuccessor : public ::testing::TestWithParam<std::tuple<std::string, Fa
     SCOPED_TRACE(::testing::Message() << got.answer << ", then " << told << ", content " << got.content);
     const std::string other = other_entry(fate_);
     const Serial orders[] = {serial(other, successor.sql), serial("", successor.sql, other)};
-    const bool withdrawn = mode_ == "full" && told == kLostWrite;
-    if (withdrawn) {
-      EXPECT_FALSE(commits(fate_));
-      EXPECT_FALSE(got.answer.is_busy()) << "it is told twice";
-      EXPECT_TRUE(got.answer.code != SQLITE_OK || successor.has("ROLLBACK")) << "a commit that has succeeded counts";
-    } else {
-      EXPECT_EQ(told, SQLITE_OK);
-    }
-    if (!withdrawn && !got.answer.is_busy()) {
+    EXPECT_EQ(told, SQLITE_OK);
+    if (!got.answer.is_busy()) {
       EXPECT_TRUE(got == orders[0] || got == orders[1])
           << "in turn it gives " << orders[0].answer << ", content " << orders[0].content;
       return;

@@ -1,0 +1,97 @@
+// A connection has the write lock behind a pending commit, and another connection of its process reads (vfs/lock/early_holders.h).
+#include "tests/vfs/pipeline/scene.h"
+
+namespace shim_test {
+namespace {
+
+constexpr const char* kBalance = "SELECT balance FROM account";
+constexpr const char* kDeposit = "UPDATE account SET balance = balance + 1";
+
+struct ShimEarlyHolder : ::testing::Test, Scene {
+  ShimEarlyHolder() : Scene("CREATE TABLE account(balance); INSERT INTO account VALUES (0)") {}
+
+  // Returns when the read waits for the deposit.
+  Job& read_beside_holder(const std::string& level) {
+    Db& reader = connect("safe&consistency=" + level);
+    deposit = &in_flight(kDeposit);
+    EXPECT_EQ(holder.exec("BEGIN IMMEDIATE"), SQLITE_OK);
+    const std::uint64_t before = commit_waits();
+    Job& read = start(reader, kBalance);
+    EXPECT_TRUE(eventually([&] { return commit_waits() > before || read.is_done(); }));
+    return read;
+  }
+  int store_one_more_than(Job& read) {
+    const std::string balance = read.answer().rows;
+    static_cast<void>(deposit->answer());
+    return holder.exec("UPDATE account SET balance = 1 + " + balance + "; COMMIT");
+  }
+
+  Db& holder = connect("full");
+  Job* deposit = nullptr;
+};
+
+TEST_F(ShimEarlyHolder, SlowCommit_IsAwaitedByAFreshRead) {
+  Job& read = read_beside_holder("current");
+  const std::uint64_t waits = commit_waits();
+  world.gate().let_clock_run();
+  ASSERT_TRUE(eventually([&] { return commit_waits() > waits || read.is_done(); }));
+  decide(Fate::kCommits);
+  EXPECT_EQ(store_one_more_than(read), SQLITE_OK);
+  EXPECT_EQ(plain.rows(kBalance), "2");
+  expect_sound();
+}
+
+TEST_F(ShimEarlyHolder, SlowCommit_LetsALocalReadDoomTheHolder) {
+  Job& read = read_beside_holder("local");
+  world.gate().let_clock_run();
+  EXPECT_EQ(read.answer(), (Answer{SQLITE_OK, "0"}));
+  decide(Fate::kCommits);
+  EXPECT_EQ(holder.exec("CREATE TABLE more(a)"), SQLITE_OK);
+  EXPECT_EQ(store_one_more_than(read), kLeaseLost);
+  EXPECT_EQ(holder.exec(kDeposit), SQLITE_OK);
+  EXPECT_EQ(plain.rows(kBalance), "2");
+  expect_sound();
+}
+
+TEST_F(ShimEarlyHolder, SlowCommit_SparesAHolderThatDidNotNeedTheRead) {
+  Job& read = read_beside_holder("local");
+  Job& commit = behind(holder, std::string(kDeposit) + "; COMMIT");
+  world.gate().let_clock_run();
+  EXPECT_EQ(read.answer(), (Answer{SQLITE_OK, "0"}));
+  decide(Fate::kCommits);
+  EXPECT_EQ(commit.answer().code, SQLITE_OK);
+  EXPECT_EQ(plain.rows(kBalance), "2");
+  expect_sound();
+}
+
+TEST_F(ShimEarlyHolder, UnknownOutcome_EndsTheWaitAndTheHolder) {
+  Job& read = read_beside_holder("current");
+  decide(Fate::kUnknownButCommits);
+  EXPECT_EQ(store_one_more_than(read), kLeaseLost);
+  world.settle();
+  EXPECT_EQ(plain.rows(kBalance), "1");
+  expect_sound();
+}
+
+TEST_F(ShimEarlyHolder, SelfContainedWrite_DelaysOnlyTheReadsOfItsHooks) {
+  Db& db = connect();
+  Db& second = connect();
+  std::string seen;
+  std::function<void()> read = [&] { seen = second.rows(kBalance); };
+  const auto hook = [](void* call, int, const char*, const char*, sqlite3_int64) {
+    (*static_cast<std::function<void()>*>(call))();
+  };
+  sqlite3_update_hook(db.get(), hook, &read);
+  in_flight(kDeposit);
+  const std::uint64_t before = commit_waits();
+  Job& job = start(db, kDeposit);
+  ASSERT_TRUE(eventually([&] { return commit_waits() > before; }));
+  EXPECT_EQ(holder.rows(kBalance), "0");
+  decide(Fate::kCommits);
+  EXPECT_EQ(job.answer().code, SQLITE_OK);
+  EXPECT_EQ(seen, "1");
+  expect_sound();
+}
+
+}  // namespace
+}  // namespace shim_test

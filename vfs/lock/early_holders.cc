@@ -1,0 +1,80 @@
+// See early_holders.h.
+#include "vfs/lock/early_holders.h"
+
+#include <algorithm>
+
+#include "base/os/posix_env.h"
+#include "vfs/shim/shim_connection.h"
+
+namespace vfs {
+namespace {
+
+// Most holders end within this time, which is sooner than the commits ahead of them.
+constexpr base::Micros kShortHold = 5 * base::kMillisecond;
+
+}  // namespace
+
+void EarlyHolders::add(ShimConnection& holder, std::uint64_t group) {
+  const base::MutexLock lock(mutex_);
+  holds_.push_back({++numbered_, &holder, group, base::now(), std::this_thread::get_id(),
+                    holder.view.admitted == Admitted::kStatement});
+  any_.store(true);
+}
+
+void EarlyHolders::remove(const ShimConnection& holder) {
+  if (!any_.load()) return;
+  const base::MutexLock lock(mutex_);
+  erase(&holder);
+}
+
+void EarlyHolders::erase(const ShimConnection* holder) {
+  if (std::erase_if(holds_, [holder](const Hold& each) { return each.holder == holder; }) == 0) return;
+  any_.store(!holds_.empty());
+  ended_.notify_all();
+}
+
+bool EarlyHolders::is_listed(const Hold& hold) const {
+  return std::any_of(holds_.begin(), holds_.end(), [&hold](const Hold& each) { return each.number == hold.number; });
+}
+
+// A holder that comes later has got its lock after this read began.
+void EarlyHolders::await_their_base(ShimConnection& reader) {
+  if (!any_.load()) return;
+  std::vector<Hold> awaited;
+  {
+    const base::MutexLock lock(mutex_);
+    for (const Hold& hold : holds_)
+      if (!hold.is_statement || hold.thread == std::this_thread::get_id()) awaited.push_back(hold);
+  }
+  for (const Hold& hold : awaited) await(reader, hold);
+}
+
+void EarlyHolders::await(ShimConnection& reader, const Hold& hold) {
+  reader.activity.enter(Phase::kFreshens);
+  Gate& gate = reader.node->gate();
+  // These two levels must work without a quorum. The others wait for a slow commit as they do for a slow leader.
+  const bool may_be_stale = reader.level.is_local() || reader.level.kind == ReadLevel::Kind::kBounded;
+  const base::Micros deadline = gate.now() + (may_be_stale ? kStall : gate.commit_timeout());
+  base::MutexLock lock(mutex_);
+  bool may_end = hold.thread != std::this_thread::get_id();
+  while (may_end && is_listed(hold)) may_end = ended_.wait_until(mutex_, hold.since + kShortHold);
+  while (is_listed(hold)) {
+    lock.unlock();
+    const base::Micros asked_at = gate.now();
+    const bool published = reader.database->await_group(reader, hold.group, std::min(asked_at + kStall, deadline),
+                                                        [&reader] { return reader.node->stopped(); });
+    // Of a group that has failed, the answer comes at once.
+    const bool is_slow = !published && gate.now() >= asked_at + kStall / 2 && gate.now() < deadline;
+    lock.lock();
+    if (is_slow || !is_listed(hold)) continue;
+    if (!published)
+      hold.holder->doom(base::make_error(
+          base::Code::kLeaseLost, "database " + reader.name +
+                                      ": the commit before this transaction was late or has failed, and another "
+                                      "connection of this process has read without it; nothing was written, run the "
+                                      "transaction again"));
+    erase(hold.holder);
+  }
+}
+
+}  // namespace vfs

@@ -1,0 +1,88 @@
+// See confirmation.h.
+#include "vfs/snapshot/confirmation.h"
+
+#include "vfs/boundary.h"
+#include "vfs/shim/held_commit.h"
+#include "vfs/shim/running_statement.h"
+#include "vfs/shim/shim_connection.h"
+#include "vfs/shim/sqlite_fields.h"
+
+namespace vfs {
+namespace {
+
+// These errors say nothing about rows. After SQLITE_SCHEMA, SQLite runs the statement again.
+bool holds_on_any_rows(int code) {
+  const int primary = code & 0xff;
+  return primary == SQLITE_BUSY || primary == SQLITE_SCHEMA || primary == SQLITE_INTERRUPT || primary == SQLITE_NOMEM ||
+         primary == SQLITE_IOERR;
+}
+
+// The statement whose error or ROLLBACK ends the transaction.
+struct Ending {
+  sqlite3_stmt* statement = nullptr;  // null: a commit, a close, or it cannot be told
+  int code = SQLITE_OK;
+};
+
+// Another statement that is still running can only have been busy.
+Ending find_ending(sqlite3* db, const SqliteFields* fields) {
+  Ending ending;
+  if (fields == nullptr) return ending;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0) continue;
+    const int code = fields->result_of(at);
+    if (code == SQLITE_OK && !begins_with(first_word_of(at), "ROLLBACK")) continue;
+    ending = {at, code};
+    if ((code & 0xff) != SQLITE_BUSY) break;
+  }
+  return ending;
+}
+
+}  // namespace
+
+bool rolls_back_under_reader(const ShimConnection& connection) {
+  if (!keeps_snapshot(connection.db)) return false;
+  const int code = boundary(SQLITE_OK, [&] { return find_ending(connection.db, SqliteFields::of_host()).code & 0xff; });
+  return code != SQLITE_OK && code != SQLITE_BUSY && code != SQLITE_CONSTRAINT;  // OR FAIL commits
+}
+
+void stop_open_readers(ShimConnection& connection) {
+  if (!keeps_snapshot(connection.db)) return;
+  sqlite3_interrupt(connection.db);
+  sqlite3_db_release_memory(connection.db);  // sqlite3_blob_read() ignores an interrupt, so it must ask the VFS
+}
+
+void confirm_result(ShimConnection& connection) {
+  Snapshot& snapshot = connection.view;
+  if (!snapshot.saw_pending) return;
+  const SqliteFields* const fields = SqliteFields::of_host();
+  const Ending ending = find_ending(connection.db, fields);
+  // OR FAIL commits after its error. If that commit fails, SQLite keeps the text of the constraint.
+  if (connection.failure.told && holds_on_any_rows(ending.code)) fields->set_result(ending.statement, ending.code);
+  if (snapshot.admitted == Admitted::kStatement && (connection.failure.told || holds_on_any_rows(ending.code))) return;
+  connection.activity.enter(Phase::kFreshens);
+  const bool confirmed = boundary(0, [&] { return await_base(connection) ? 1 : 0; }) != 0;
+  connection.activity.enter(Phase::kReads);
+  if (confirmed) return;
+  snapshot.base_failed = true;  // also if memory has run out
+  stop_open_readers(connection);
+  if (connection.failure.told) return;  // its statement or its commit has said so
+  if (ending.statement != nullptr && !holds_on_any_rows(ending.code)) {
+    fields->set_result(ending.statement, SQLITE_BUSY_RECOVERY);  // in case the report runs out of memory
+    return fields->set_result(ending.statement, refuse_commit(connection, base_failure(connection)));
+  }
+  // Not a BUSY code: SQLite would take the lock again, and nobody would hear of it.
+  connection.failure.untold = base::Error{base::Code::kLostWrite, {}};  // as above
+  connection.failure.untold = base::make_error(
+      base::Code::kLostWrite, "database " + connection.name +
+                                  ": the last transaction has seen one that then failed (pipeline=full), so its "
+                                  "rows and errors do not count; run it again");
+}
+
+int confirm_empty_commit(ShimConnection& connection) {
+  const Snapshot& snapshot = connection.view;
+  if (!snapshot.own_commit_failed && !(snapshot.base_failed && connection.failure.untold)) return SQLITE_OK;
+  connection.failure.untold.reset();
+  return final_commit_code(connection, refuse_commit(connection, base_failure(connection)));
+}
+
+}  // namespace vfs
