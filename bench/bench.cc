@@ -48,6 +48,7 @@ sqlite3* open(const std::string& name) {
       SQLITE_OK)
     die(name + ": " + sqlite3_errmsg(db));
   sqlite3_busy_timeout(db, 30000);
+  run(db, "PRAGMA foreign_keys = ON");  // hql_execute() and hql_submit() follow their caller
   return db;
 }
 
@@ -73,11 +74,21 @@ double rate(double seconds, const std::function<int()>& operation) {
   return static_cast<double>(count) / std::chrono::duration<double>(Clock::now() - begin).count();
 }
 
+// As `account` and `t` in workload/schema.py. Each INSERT scatters its growing ?1 over the parents.
+constexpr char kSchema[] =
+    "CREATE TABLE IF NOT EXISTS account(id INTEGER PRIMARY KEY, n INTEGER);"
+    "WITH RECURSIVE s(i) AS (SELECT 0 UNION ALL SELECT i + 1 FROM s LIMIT 10000) "
+    "INSERT OR IGNORE INTO account SELECT i, 0 FROM s;"
+    "CREATE TABLE IF NOT EXISTS b(id INTEGER PRIMARY KEY, k INTEGER NOT NULL REFERENCES account(id), v TEXT, "
+    "written_at TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP);"
+    "CREATE INDEX IF NOT EXISTS b_k ON b(k)";
+
 class Subject {
  public:
   explicit Subject(sqlite3* db) : db_(db) {
-    run(db_, "CREATE TABLE IF NOT EXISTS b(id INTEGER PRIMARY KEY, k INTEGER, v TEXT)");
-    insert_ = prepare(db_, "INSERT INTO b(k, v) VALUES (?1, 'a value of about forty characters, as rows are')");
+    run(db_, kSchema);
+    insert_ = prepare(
+        db_, "INSERT INTO b(k, v) VALUES (?1 * 7919 % 10000, 'a value of about forty characters, as rows are')");
     select_ = prepare(db_, "SELECT v FROM b WHERE id = ?1");
     begin_ = prepare(db_, "BEGIN IMMEDIATE");
     commit_ = prepare(db_, "COMMIT");
@@ -124,10 +135,11 @@ void report(const std::string& name, const std::vector<double>& local, const std
 }
 
 constexpr char kExecute[] =
-    "SELECT hql_execute_opts('{\"db\":\"bench.db\"}', 'INSERT INTO b(k, v) VALUES (?1, ?2)', ?1, "
+    "SELECT hql_execute_opts('{\"db\":\"bench.db\"}', 'INSERT INTO b(k, v) VALUES (?1 * 7919 % 10000, ?2)', ?1, "
     "'a value of about forty characters, as rows are')";
 constexpr char kSubmit[] =
-    "SELECT hql_submit('INSERT INTO b(k, v) VALUES (?1, ?2)', ?1, 'a value of about forty characters, as rows are')";
+    "SELECT hql_submit('INSERT INTO b(k, v) VALUES (?1 * 7919 % 10000, ?2)', ?1, "
+    "'a value of about forty characters, as rows are')";
 constexpr char kPut[] = "SELECT hql_cache_put('bench', ?1 % 10000, 'a value of about forty characters, as rows are')";
 constexpr char kFill[] = "SELECT hql_cache_put('read', ?1 % 100, 'a value of about forty characters, as rows are')";
 constexpr char kGet[] = "SELECT hql_cache_get('read', ?1 % 100)";

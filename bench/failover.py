@@ -23,9 +23,9 @@ import sys
 import time
 
 from latency_nodes import Nodes, start_cluster
-from latency_rows import INSERT, READ, UPDATE
 from latency_table import markdown, rounded
 from loopback import Failed, parser_with_build, run_main, scratch, wait_until
+from workload.schema import COUNT_T, INSERT, READ, UPDATE
 
 READS_PER_S = 200  # on each node
 WRITES_PER_S = 1e6  # as fast as one writer can
@@ -112,7 +112,7 @@ def measure(options: argparse.Namespace) -> dict[str, Stalls]:
             play_round(nodes, FAULTS[name], number, level, stalls)
             print(f"  round {number + 1}  {FAULTS[name].title:24}{stalls.times_ms[-1]:7,.0f} ms", file=sys.stderr)
         least, unknown = sum(each.writes for each in results.values()), sum(each.errors.total() for each in results.values())
-        counts = {nodes.count(node, "t") for node in nodes.ids}
+        counts = {nodes.count(node, COUNT_T) for node in nodes.ids}
         if len(counts) != 1 or not least <= min(counts) <= least + unknown:
             raise Failed(f"{least} writes were acknowledged and up to {unknown} are unknown, but the nodes have {counts} rows")
     return results

@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -B
 """Requests over HTTP from 16 and 64 clients at once: three nodes of hiqlite without and with TLS, and three of etcd, in turn on one machine.
 
 usage: bench/http_rates.py [BUILD_DIR] [--rounds N] [--seconds S]      BUILD_DIR: default build/release
@@ -16,6 +16,8 @@ import statistics
 import subprocess
 import sys
 import urllib.request
+
+from workload.schema import KEYS, schema
 
 REPO = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 TEXT = "a value of about forty characters, as rows are"
@@ -48,12 +50,16 @@ def put(n):
     return {"key": n, "value": encoded(TEXT)}
 
 
-SQL_INSERT = ["INSERT INTO t(name) VALUES (?)", TEXT]
+def insert(row):
+    """The statement scatters the rows of all requests over the parents."""
+    return [f"INSERT INTO t(k, v) VALUES ((? * {BULK + 1} + ?) * 7919 % {KEYS} + 1, ?)", "#N#", row, TEXT]
+
+
 WORK = {  # name: rows of a request, then method, path and body for hiqlite and for etcd
-    "INSERT": (1, ("POST", "/db/execute", json.dumps([SQL_INSERT])), ("POST", "/v3/kv/put", json.dumps(put("#N#")))),
-    f"{BULK} rows": (BULK, ("POST", "/db/execute?transaction", json.dumps([SQL_INSERT] * BULK)),
+    "INSERT": (1, ("POST", "/db/execute", json.dumps([insert(0)])), ("POST", "/v3/kv/put", json.dumps(put("#N#")))),
+    f"{BULK} rows": (BULK, ("POST", "/db/execute?transaction", json.dumps([insert(row) for row in range(BULK)])),
                      ("POST", "/v3/kv/txn", json.dumps({"success": [{"requestPut": put("#N#" + encoded(f"{i:03}"))} for i in range(BULK)]}))),
-    "read": (1, ("GET", "/db/query?level=none&q=SELECT%20name%20FROM%20t%20WHERE%20id%3D1", ""),
+    "read": (1, ("GET", "/db/query?level=none&q=SELECT%20v%20FROM%20t%20WHERE%20id%3D1", ""),
              ("POST", "/v3/kv/range", json.dumps({"key": "MDAwMDAwMDE=", "serializable": True}))),
 }
 
@@ -112,7 +118,8 @@ def main():
     sys.path.insert(0, os.path.join(REPO, "tests", "cluster"))
     from harness import STEADY, Cluster, Workspace, free_ports, wait_until
     workspaces = [Workspace(f"bench-http-{kind}") for kind in ("plain", "tls", "etcd")]
-    clusters = [Cluster(workspace, 3, STEADY + f"tls_auto_certificates = {tls}\n") for workspace, tls in zip(workspaces, ("false", "true"))]
+    clusters = [Cluster(workspace, 3, STEADY + f"foreign_keys = true\ntls_auto_certificates = {tls}\n")
+                for workspace, tls in zip(workspaces, ("false", "true"))]
     etcd = Etcd(workspaces[2].path, free_ports(6))
     script, failed = os.path.join(workspaces[2].path, "requests.lua"), True
     try:
@@ -121,7 +128,7 @@ def main():
             cluster.start()
             cluster.wait_healthy()
             addresses[kind] = ("https://" if "TLS" in kind else "http://") + cluster.leader().status()["api_addr"].split("://")[-1]
-            ask(addresses[kind], "/db/execute", ["CREATE TABLE t(id INTEGER PRIMARY KEY, name TEXT)", SQL_INSERT])
+            ask(addresses[kind], "/db/execute", [*schema(), ["INSERT INTO t(k, v) VALUES (1, ?)", TEXT]])
         wait_until(etcd.leads, "a leader of etcd")
         addresses["etcd"] = etcd.address
         print(f"{'':10} {'clients':>7} {'':14} {'per second':>10} {'median ms':>10} {'p99 ms':>8} {'ratio to etcd':>14}")

@@ -2,7 +2,7 @@
 """Commits per second of three nodes with a delay between them, beside PostgreSQL with two synchronous quorum standbys behind the same relay.
 
 Prints Markdown tables for each round trip, and its progress on standard error. The systems take turns in each round. After each row, every node
-must have the rows of each acknowledged commit; else the exit code is 1. PostgreSQL and Django are installed if they are missing.
+must have the changes of each acknowledged commit; else the exit code is 1. PostgreSQL and Django are installed if they are missing.
 """
 import argparse
 import contextlib
@@ -12,14 +12,14 @@ import shutil
 import sys
 from pathlib import Path
 
-from latency_large import Plain
 from latency_load import Measure, Result, System
 from latency_ours import Ours
-from latency_peers import Hiqlite, Rqlite, comparable
+from latency_peers import Hiqlite, Rqlite
 from latency_postgres import Postgres
-from latency_rows import INSERT, ON_REQUEST, ROWS, Row
+from latency_rows import ON_REQUEST, ROWS, Row
 from latency_table import OURS, PREVIOUS, Line, errors, latencies, table
 from loopback import Failed, build_folder, parser_with_build, run_main, scratch
+from workload.plain import Plain
 
 ALL_ROWS = ROWS | ON_REQUEST
 
@@ -66,21 +66,22 @@ def start_systems(stack: contextlib.ExitStack, folder: Path, rtt_ms: float, rows
         systems.append(Postgres(stack, folder / "postgres", delay_s))
     if options.previous:
         systems.append(Ours(stack, folder / PREVIOUS, delay_s, PREVIOUS, options.previous, {}))
-    if any(row.figure == "scan" for row in rows):
-        systems.append(Plain(folder / "plain.db"))
-    if options.rqlite and any(map(comparable, rows)):
+    if any(map(Plain.serves, rows)):
+        systems.append(Plain(folder))
+    if options.rqlite and any(map(Rqlite.serves, rows)):
         systems.append(Rqlite(stack, folder / "rqlite", delay_s, options.rqlite))
-    if options.hiqlite and any(map(comparable, rows)):
+    if options.hiqlite and any(map(Hiqlite.serves, rows)):
         systems.append(Hiqlite(stack, folder / "hiqlite", delay_s, options.hiqlite))
     return systems
 
 
 def check_counts(system: System, row: Row, before: list[int], results: list[Result]) -> None:
-    inserts = row.postgres.count(INSERT) if isinstance(system, Postgres) else row.inserts  # PostgreSQL inserts where we put into a cache
-    least, unknown = sum(each.commits for each in results), sum(each.unknown for each in results)
+    writes = max(row.writes, 1) if isinstance(system, Postgres) else row.writes  # PostgreSQL inserts where we put into a cache
+    parts = [(each, writes) for each in results] + [(each.beside, row.beside.writes) for each in results if each.beside and row.beside]
+    least, unknown = sum(each.commits * count for each, count in parts), sum(each.unknown * count for each, count in parts)
     added = [now - then for now, then in zip(system.counts(row), before, strict=True)]
-    if len(set(added)) != 1 or not least * inserts <= added[0] <= (least + unknown) * inserts:
-        raise Failed(f"{row.title}: {system.name} acknowledged {least} commits and left {unknown} unknown, but its nodes have {added} new rows")
+    if len(set(added)) != 1 or not least <= added[0] <= least + unknown:
+        raise Failed(f"{row.title}: {system.name} acknowledged {least} writes and left {unknown} unknown, but its nodes have stored {added}")
 
 
 def measure_row(systems: list[System], name: str, row: Row, options: argparse.Namespace) -> list[Line]:
@@ -98,7 +99,7 @@ def measure_row(systems: list[System], name: str, row: Row, options: argparse.Na
         for system, counts in before.items():
             check_counts(system, row, counts, [result for each in contenders if each.system is system for result in each.rounds])
     return [Line(name, shown := mode or options.pipeline or "", row.title + (f", `pipeline={shown}`" if shown else ""), row.figure,
-                 {each.system.name: each.rounds for each in contenders if each.mode == mode or not isinstance(each.system, Ours)})
+                 {each.system.name: each.rounds for each in contenders if each.mode == mode or not isinstance(each.system, Ours)}, row.baseline)
             for mode in modes]
 
 

@@ -6,12 +6,10 @@ data directory, and receives the database through the relay. copies.py measures 
 import contextlib
 import re
 import shutil
-import sqlite3
 from pathlib import Path
 
-from latency_load import Measure, Result, generate, sql_load
+from latency_load import Result
 from latency_nodes import Nodes, start_cluster
-from latency_rows import SCHEMA, Row
 from loopback import Failed, stop
 
 SCAN_TABLE = (  # 32 MB
@@ -26,14 +24,6 @@ PAGES_PER_MIB = 256
 TRANSFER = re.compile(r"(\d+)\|snapshot transfer from .*?(\d+)\|snapshot installed [^;]*; (\d+) pages received", re.DOTALL)
 
 
-def plain_file(folder: Path) -> Path:
-    path = folder / "plain.db"
-    with contextlib.closing(sqlite3.connect(path, isolation_level=None)) as db:
-        for statement in ("PRAGMA journal_mode = WAL", *SCHEMA):
-            db.execute(statement)
-    return path
-
-
 def start_scan_node(stack: contextlib.ExitStack, folder: Path, build: Path) -> Nodes:
     """SQLite maps no page that is in the WAL. A restart empties the WAL."""
     nodes = Nodes(stack, folder, build, [{"listen_addr_api": "none"}])
@@ -45,23 +35,6 @@ def start_scan_node(stack: contextlib.ExitStack, folder: Path, build: Path) -> N
     if (wal := Path(f"{nodes.file(1)}-wal")).exists() and wal.stat().st_size > nodes.file(1).stat().st_size / 100:
         raise Failed(f"{wal} still has {wal.stat().st_size} bytes after a restart")
     return nodes
-
-
-class Plain:
-    name = "SQLite"
-
-    def __init__(self, file: Path) -> None:
-        self.file = file
-        with contextlib.closing(sqlite3.connect(file, isolation_level=None)) as db:  # closing it checkpoints
-            for statement in ("PRAGMA journal_mode = WAL", *SCAN_TABLE):
-                db.execute(statement)
-
-    def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
-        return (lambda seconds: generate([sql_load(row, row.clients, seconds, self.file)])) if row.figure == "scan" else None
-
-    def counts(self, row: Row) -> list[int]:
-        with contextlib.closing(sqlite3.connect(self.file)) as db:
-            return [db.execute(f"SELECT count(*) FROM {table}").fetchone()[0] for table in row.tables]
 
 
 def start_snapshot_nodes(stack: contextlib.ExitStack, folder: Path, build: Path, delay_s: float) -> Nodes:

@@ -13,6 +13,7 @@ from typing import Any, Protocol
 
 from latency_rows import Row
 from loopback import REPO, Failed, environment, expect_ready, program, start
+from workload.schema import FOREIGN_KEYS
 
 PYTHON = Path("/usr/bin/python3")  # Debian's can load extensions
 
@@ -27,6 +28,8 @@ class Result:
     unknown: int = 0  # errors that may have committed
     mean_ms: float | None = None
     entries: int | None = None  # that the Raft log grew by
+    reads: "Result | None" = None  # the reads of a mix alone
+    beside: "Result | None" = None  # of Row.beside
 
 
 Measure = Callable[[int], Result]  # takes the seconds
@@ -39,7 +42,7 @@ class System(Protocol):
         """None: the system has nothing like this row. What it starts for the row ends with `stack`."""
 
     def counts(self, row: Row) -> list[int]:
-        """The size of each table of the row on each node, once the node has all commits."""
+        """The result of each of the row's counters on each node, once the node has all commits."""
 
 
 class Client:
@@ -85,6 +88,7 @@ def summary(times_ms: collections.Counter[float], seconds: float, commits: int) 
 def result_of(outputs: Iterable[Iterable[str]]) -> Result:
     """Percentiles are over the requests of all generators."""
     times_ms: collections.Counter[float] = collections.Counter()
+    read_times_ms: collections.Counter[float] = collections.Counter()
     errors: collections.Counter[str] = collections.Counter()
     seconds, reads, unknown = 0.0, 0, 0
     for line in itertools.chain.from_iterable(outputs):
@@ -93,6 +97,8 @@ def result_of(outputs: Iterable[Iterable[str]]) -> Result:
                 seconds = max(seconds, float(elapsed))
             case ["took", ms, count]:
                 times_ms[float(ms)] += int(count)
+            case ["read_took", ms, count]:
+                read_times_ms[float(ms)] += int(count)
             case ["reads", count]:
                 reads += int(count)
             case ["refused" | "unknown" as outcome, count, message]:
@@ -100,18 +106,20 @@ def result_of(outputs: Iterable[Iterable[str]]) -> Result:
                 unknown += int(count) if outcome == "unknown" else 0
             case _:
                 raise Failed(f"a load generator printed {line!r}; bench/load.h has the format")
-    return dataclasses.replace(summary(times_ms, seconds, times_ms.total() - reads), errors=dict(errors), unknown=unknown)
+    return dataclasses.replace(summary(times_ms, seconds, times_ms.total() - reads), errors=dict(errors), unknown=unknown,
+                               reads=summary(read_times_ms, seconds, 0) if read_times_ms else None)
 
 
 def sql_load(row: Row, clients: int, seconds: int, uri: object, extension: object = "", config: object = "") -> list[object]:
     """The command of load_sql.cc."""
-    return [program("load_sql"), clients, seconds, row.pause_ms, extension, config, uri, row.setup, row.read, *row.statements]
+    return [program("load_sql"), clients, seconds, row.pause_ms, extension, config, uri, f"{FOREIGN_KEYS}; {row.setup}", row.read, row.write_chance,
+            *row.statements]
 
 
-def generate(commands: Iterable[Sequence[object]], when_ready: Callable[[], None] = lambda: None, poller: Sequence[object] = ()) -> Result:
-    """Runs load generators side by side. Of the generator `poller`, only the errors count."""
+def generate(commands: Iterable[Sequence[object]], when_ready: Callable[[], None] = lambda: None, beside: Sequence[object] = ()) -> Result:
+    """Runs load generators side by side. The generator `beside` has a result of its own, but its errors count for both."""
     with contextlib.ExitStack() as stack:
-        processes = [start(stack, *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) for words in (*commands, poller) if words]
+        processes = [start(stack, *words, stdin=subprocess.PIPE, stdout=subprocess.PIPE) for words in (*commands, beside) if words]
         for process in processes:
             expect_ready(process)
         when_ready()
@@ -120,7 +128,8 @@ def generate(commands: Iterable[Sequence[object]], when_ready: Callable[[], None
         outputs = [process.communicate()[0].splitlines() for process in processes]
         if failed := [process for process in processes if process.returncode != 0]:
             raise Failed(f"{failed[0].args!r} ended with {failed[0].returncode}")
-    beside = result_of([outputs.pop()]).errors if poller else {}
-    result = result_of(outputs)
-    result.errors |= {f"the poller: {message}": count for message, count in beside.items()}
+    other = result_of([outputs.pop()]) if beside else None
+    result = dataclasses.replace(result_of(outputs), beside=other)
+    if other:
+        result.errors |= {f"a client beside them: {message}": count for message, count in other.errors.items()}
     return result

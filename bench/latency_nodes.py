@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 from latency_load import Client
-from latency_rows import SCHEMA
 from loopback import DOOR, HOST, PATIENCE_S, Failed, free_ports, run, start_relay, start_server, wait_until
+from workload.schema import schema
 
 
 class Nodes:
@@ -24,7 +24,7 @@ class Nodes:
             self.serve(node)
         self.settle()
         wait_until(self.has_newest_format, "the cluster to use its newest format")  # read leases need it
-        for statement in SCHEMA:
+        for statement in schema():
             self.ask(1, "exec", statement)
         for node in self.ids:
             self.ask(node, "exec", "SELECT hql_barrier()")  # a `local` reader must find the tables too
@@ -42,7 +42,7 @@ class Nodes:
         return self.folder / f"app{node}.db"
 
     def launcher(self, node: int, *options: str) -> list[object]:
-        """The words in front of a program. Its mapped_path() is the database that has SCHEMA."""
+        """The words in front of a program. Its mapped_path() is the database that has the tables of workload/schema.py."""
         return [self.build / "bin/hiqlite", "run", "-c", self.config(node), "--db", f"{self.mapped_path(node)}=hiqlite.db", *options, "--"]
 
     def client(self, stack: contextlib.ExitStack, node: int, *options: str) -> Client:
@@ -83,11 +83,11 @@ class Nodes:
             self.ask(node, "exec", f"SELECT hql_transfer_leader({node})")
             wait_until(lambda: self.leader() == node, f"node {node} to lead")
 
-    def count(self, node: int, table: str) -> int:
+    def count(self, node: int, query: str) -> int:
         """As stock SQLite reads it from the node's file."""
         self.ask(node, "exec", "SELECT hql_barrier()")
         with contextlib.closing(sqlite3.connect(f"file:{self.file(node)}?mode=ro", uri=True, timeout=PATIENCE_S)) as db:
-            return int(db.execute(f"SELECT count(*) FROM {table}").fetchone()[0])
+            return int(db.execute(query).fetchone()[0])
 
 
 def toml(keys: dict[str, object]) -> str:

@@ -8,7 +8,7 @@ import latency_django
 from latency_large import measure_snapshot, start_scan_node, start_snapshot_nodes
 from latency_load import Measure, Result, generate, sql_load
 from latency_nodes import Nodes, start_cluster
-from latency_rows import POLLER, Row
+from latency_rows import Row
 from loopback import stop
 
 
@@ -70,7 +70,7 @@ class Ours:
         leader = nodes.leader()
         commands = [command(row, *share) for share in row.shares(leader)]
         if row.place not in ("owner", "embedded"):
-            return generate(commands, poller=command(POLLER, *POLLER.shares(leader)[0]) if row.poller else ())
+            return generate(commands, beside=command(row.beside, *row.beside.shares(leader)[0]) if row.beside else ())
         stop(nodes.servers[leader])  # so the load generator runs the node
         result = generate(commands, lambda: nodes.make_leader(leader))
         nodes.serve(leader)
@@ -78,4 +78,4 @@ class Ours:
         return result
 
     def counts(self, row: Row) -> list[int]:
-        return [self.nodes(row).count(node, table) for node in self.nodes(row).ids for table in row.tables]
+        return [self.nodes(row).count(node, query) for node in self.nodes(row).ids for query in row.counters]

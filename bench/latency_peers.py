@@ -1,6 +1,7 @@
 """rqlite and Hiqlite (the Rust crate) in latency.py: three nodes with default settings behind the relay.
 
-They take part in the INSERT rows and in the mixes. There they read with their linearizable call, and our clients read at the level `current`.
+They take part in the rows with one statement and in the mixes. There they read with their linearizable call, and our clients read at the level
+`current`. Both enforce foreign keys: rqlite with -fk, and Hiqlite by default.
 """
 import base64
 import contextlib
@@ -14,13 +15,9 @@ from typing import Any
 
 from latency_load import Measure, Result, generate, result_of
 from latency_nodes import toml
-from latency_rows import INSERT, SCHEMA, Row
+from latency_rows import Row
 from loopback import DOOR, HOST, PATIENCE_S, Failed, free_ports, program, start, start_relay, start_server, wait_until
-
-
-def comparable(row: Row) -> bool:
-    """Neither has interactive transactions, or processes that share a node."""
-    return row.postgres == (INSERT,) and row.inserts > 0 and not row.django and not row.process_each
+from workload.schema import INSERT, schema
 
 
 class Rqlite:
@@ -34,14 +31,19 @@ class Rqlite:
         folder.mkdir()
         start_relay(stack, delay_s, raft)
         log = folder / "log"
-        servers = [start_server(stack, log, rqlited, "-node-id", node, "-http-addr", f"{HOST}:{self.http[node]}",
+        servers = [start_server(stack, log, rqlited, "-fk", "-node-id", node, "-http-addr", f"{HOST}:{self.http[node]}",
                                 "-raft-addr", f"{HOST}:{port}", "-raft-adv-addr", f"{DOOR}:{port}",
                                 "-bootstrap-expect", 3, "-join", ",".join(f"{DOOR}:{each}" for each in raft), folder / f"data{node}")
                    for node, port in enumerate(raft, 1)]
         wait_until(lambda: self.ready() or any(server.poll() is not None for server in servers), f"rqlite to be ready; see {log}")
         if any(server.poll() is not None for server in servers):
             raise Failed(f"a node of rqlite has ended: {log.read_text()[-1000:]}")
-        self.ask(1, "/db/execute", *SCHEMA)
+        self.ask(1, "/db/execute", *schema())
+
+    @staticmethod
+    def serves(row: Row) -> bool:
+        """It runs PostgreSQL's statement. It has no interactive transactions, and no processes that share a node."""
+        return len(row.postgres) == 1 and row.writes > 0 and not row.django and not row.process_each
 
     def ready(self) -> bool:
         try:
@@ -64,16 +66,16 @@ class Rqlite:
         return next(int(node["id"]) for node in self.ask(1, "/nodes?ver=2")["nodes"] if node["leader"])
 
     def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
-        return functools.partial(self.measure, row) if comparable(row) else None
+        return functools.partial(self.measure, row) if self.serves(row) else None
 
     def measure(self, row: Row, seconds: int) -> Result:
         read = ("/db/query?level=linearizable", json.dumps([row.read])) if row.read else ()
-        return generate((program("load_http"), clients, seconds, row.pause_ms, self.http[node], "/db/execute", json.dumps([INSERT]), *read)
+        return generate((program("load_http"), clients, seconds, row.pause_ms, self.http[node], "/db/execute", json.dumps(row.postgres), *read)
                         for node, clients in row.shares(self.leader()))
 
     def counts(self, row: Row) -> list[int]:
         def local() -> list[int]:
-            return [self.ask(node, "/db/query?level=none", "SELECT count(*) FROM t")["results"][0]["values"][0][0] for node in self.http]
+            return [self.ask(node, "/db/query?level=none", row.counter)["results"][0]["values"][0][0] for node in self.http]
         wait_until(lambda: len(set(local())) == 1, "the nodes of rqlite to have the same rows")
         return local()
 
@@ -109,8 +111,13 @@ class Hiqlite:
             stack.callback(self.hosts[node].kill)  # a clean stop takes 10 s
         for node in self.hosts:
             self.ask(node, "leader")
-        for statement in SCHEMA:
+        for statement in schema():
             self.ask(1, f"execute {statement}")
+
+    @staticmethod
+    def serves(row: Row) -> bool:
+        """The host program counts only the table t, and its `execute` returns no rows."""
+        return Rqlite.serves(row) and row.postgres == (INSERT,)
 
     def send(self, node: int, line: str) -> None:
         print(line, file=self.hosts[node].stdin, flush=True)
@@ -126,7 +133,7 @@ class Hiqlite:
         return int(self.line(node))
 
     def prepare(self, stack: contextlib.ExitStack, row: Row, mode: str) -> Measure | None:
-        return functools.partial(self.measure, row) if comparable(row) else None
+        return functools.partial(self.measure, row) if self.serves(row) else None
 
     def measure(self, row: Row, seconds: int) -> Result:
         shares = row.shares(self.ask(1, "leader"))

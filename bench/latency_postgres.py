@@ -15,8 +15,9 @@ from pathlib import Path
 
 import latency_django
 from latency_load import Measure, Result, summary
-from latency_rows import KEYS, POLLER, REQUESTS_PER_WRITE, SCHEMA, Row
+from latency_rows import REQUESTS_PER_WRITE, Row
 from loopback import DOOR, HOST, REPO, Failed, environment, free_ports, run, start, start_relay, wait_until
+from workload.schema import KEYS, schema
 
 USER = "postgres" if os.geteuid() == 0 else None  # the server refuses to run as root
 PRIMARY = 1  # as a node of Row.shares()
@@ -82,8 +83,8 @@ class Postgres:
             self.ask("SELECT pg_reload_conf()")
             quorum = "SELECT count(*) FROM pg_stat_replication WHERE sync_state = 'quorum'"
             wait_until(lambda: int(self.ask(quorum)) == len(self.standbys), "the quorum standbys")
-        for statement in SCHEMA:
-            self.ask(statement.replace("t(id INTEGER PRIMARY KEY, k", "t(id BIGSERIAL PRIMARY KEY, k"))
+        for statement in schema("BIGSERIAL"):
+            self.ask(statement)
 
     def run(self, name: str, *words: object) -> str:
         return run(programs() / name, *words, user=USER, cwd=self.folder)
@@ -134,7 +135,7 @@ class Postgres:
     def measure(self, row: Row, seconds: int) -> Result:
         """An error ends pgbench, and with it the benchmark."""
         shares = row.shares(PRIMARY) if row.place == "all" else [(PRIMARY, row.clients)]
-        jobs = [(row, *share) for share in shares] + ([(POLLER, *POLLER.shares(PRIMARY)[0])] if row.poller else [])
+        jobs = [(row, *share) for share in shares] + ([(row.beside, *row.beside.shares(PRIMARY)[0])] if row.beside else [])
         login_s = row.clients // LOGINS_PER_S + (1 if row.place == "all" else 0)  # a remote login takes several round trips
         with contextlib.ExitStack() as stack:
             processes = [self.start_pgbench(stack, *job, seconds + login_s) for job in jobs]
@@ -148,4 +149,4 @@ class Postgres:
     def counts(self, row: Row) -> list[int]:
         end = self.ask("SELECT pg_current_wal_flush_lsn()")
         wait_until(lambda: all(self.ask(f"SELECT pg_last_wal_replay_lsn() >= '{end}'", standby) == "t" for standby in self.standbys), "the standbys")
-        return [int(self.ask(f"SELECT count(*) FROM {table}", server)) for server in range(len(self.ports)) for table in row.tables]
+        return [int(self.ask(query, server)) for server in range(len(self.ports)) for query in row.counters]

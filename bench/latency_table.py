@@ -17,6 +17,7 @@ class Line:
     title: str
     figure: Figure
     rounds: dict[str, list[Result]]  # by system
+    baseline: str  # Row.baseline
 
 
 def rate(rounds: list[Result]) -> float:
@@ -80,6 +81,33 @@ def figure_table(heading: str, lines: list[Line], value: Callable[[Result], floa
     return markdown([heading, OURS, *(cell for name in others for cell in (name, "ratio"))], rows)
 
 
+def baseline_table(heading: str, lines: list[Line]) -> list[str]:
+    """Each system's rate, divided by its own rate in the baseline row."""
+    def ratio(line: Line, base: Line, name: str) -> str:
+        known = name in line.rounds and name in base.rounds and rate(base.rounds[name])
+        return f"{rate(line.rounds[name]) / rate(base.rounds[name]):.2f}" if known else ""
+
+    pairs = [(line, base) for line in lines for base in lines if base.row == line.baseline and base is not line]
+    names = [OURS, *other_systems([base for _, base in pairs])]
+    return markdown([heading, *names], [[line.title, *(ratio(line, base, name) for name in names)] for line, base in pairs])
+
+
+def locked_table(heading: str, line: Line) -> list[str]:
+    """The share is that of all rounds together. The errors of reads and updates have a prefix, so they do not count."""
+    def share(rounds: list[Result]) -> str:
+        locked = sum(count for message, count in errors(rounds).items() if message.startswith("database is locked"))
+        tried = locked + sum(each.commits for each in rounds)
+        return f"{100 * locked / tried:.0f} % of {tried:,}" if tried else "none"
+
+    def speed(parts: Iterable[Result | None]) -> list[str]:
+        rounds = [part or Result(0, 0, None, None) for part in parts]
+        return [f"{rate(rounds):,.0f}", latencies(rounds)]
+
+    return markdown([heading, 'writing: "locked"', "read-only/s", "p50, p99 (ms)", "updates/s", "p50, p99 (ms)"],
+                    [[name, share(rounds), *speed(each.reads for each in rounds), *speed(each.beside for each in rounds)]
+                     for name, rounds in line.rounds.items()])
+
+
 def per_entry(result: Result) -> float | None:
     return result.commits / result.entries if result.entries else None
 
@@ -92,6 +120,8 @@ def table(rtt_ms: float, lines: list[Line]) -> str:
     failures = [f"- {line.title}, {name}: {count:,} times `{message}`"
                 for line in lines for name, rounds in line.rounds.items() for message, count in errors(rounds).most_common()]
     return "\n".join([*rate_table(rtt_ms, having("rate")),
+                      *baseline_table(f"rate relative to the bare INSERT, {where}", lines),
+                      *(text for line in having("locked") for text in locked_table(f"{line.title}; {where}", line)),
                       *figure_table(f"mean latency (ms), {where}", having("latency"), lambda each: each.mean_ms),
                       *figure_table(f"p99 latency (ms), {where}", having("latency"), lambda each: each.p99_ms),
                       *figure_table(f"requests/s at that latency, {where}", having("latency"), lambda each: each.rate),

@@ -1,10 +1,11 @@
 // A load generator (load.h) for SQLite. Each client has a connection.
 //
-//   load_sql CLIENTS SECONDS PAUSE_MS EXTENSION CONFIG URI SETUP READ STATEMENT...
+//   load_sql CLIENTS SECONDS PAUSE_MS EXTENSION CONFIG URI SETUP READ WRITE_CHANCE STATEMENT...
 //
 // It loads EXTENSION, and runs or attaches to the node of CONFIG. Each connection runs SETUP once. READ is the reading request. These four may be
 // empty. The main request runs the prepared statements in order, with a random key as ?1. As in pgbench, "\sleep N us" stands for the
-// application's own work between two statements.
+// application's own work between two statements. Semicolons separate the statements of READ. WRITE_CHANCE is
+// Plan::write_chance.
 #include <sqlite3.h>
 
 #include <chrono>
@@ -12,6 +13,7 @@
 #include <deque>
 #include <optional>
 #include <span>
+#include <sstream>
 #include <string>
 #include <thread>
 #include <vector>
@@ -33,27 +35,23 @@ class Connection {
     must(db_, rc);
     sqlite3_busy_timeout(db_, kBusyTimeoutMs);
     must(db_, sqlite3_exec(db_, setup, nullptr, nullptr, nullptr));
-    must(db_, sqlite3_prepare_v2(db_, read, -1, &read_, nullptr));
-    for (const char* text : texts) {
-      Step& step = steps_.emplace_back();
-      if (std::sscanf(text, "\\sleep %d us", &step.sleep_us) != 1)
-        must(db_, sqlite3_prepare_v2(db_, text, -1, &step.statement, nullptr));
-    }
+    std::istringstream reads(read);
+    for (std::string text; std::getline(reads, text, ';');) read_steps_.push_back(prepare(text.c_str()));
+    for (const char* text : texts) steps_.push_back(prepare(text));
   }
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
   ~Connection() {
     for (const Step& step : steps_) sqlite3_finalize(step.statement);
-    sqlite3_finalize(read_);
+    for (const Step& step : read_steps_) sqlite3_finalize(step.statement);
     sqlite3_close(db_);
   }
 
-  bool has_read() const { return read_ != nullptr; }
+  bool has_read() const { return !read_steps_.empty(); }
 
   std::optional<load::Failure> request(load::Request which, int key) {
-    if (which == load::Request::kRead) return execute(read_, key);
-    for (const Step& step : steps_) {
+    for (const Step& step : which == load::Request::kRead ? read_steps_ : steps_) {
       if (step.statement == nullptr) {
         std::this_thread::sleep_for(std::chrono::microseconds(step.sleep_us));  // tidy: allow(sleep) the work
       } else if (auto failure = execute(step.statement, key)) {
@@ -69,6 +67,13 @@ class Connection {
     int sleep_us = 0;
   };
 
+  Step prepare(const char* text) {
+    Step step;
+    if (std::sscanf(text, "\\sleep %d us", &step.sleep_us) != 1)
+      must(db_, sqlite3_prepare_v2(db_, text, -1, &step.statement, nullptr));
+    return step;
+  }
+
   std::optional<load::Failure> execute(sqlite3_stmt* statement, int key) {
     if (sqlite3_bind_parameter_count(statement) > 0) sqlite3_bind_int(statement, 1, key);
     while (sqlite3_step(statement) == SQLITE_ROW) {
@@ -83,7 +88,7 @@ class Connection {
   }
 
   sqlite3* db_ = nullptr;
-  sqlite3_stmt* read_ = nullptr;
+  std::vector<Step> read_steps_;
   std::vector<Step> steps_;
 };
 
@@ -101,11 +106,13 @@ void start_node(const char* extension, const char* config) {
 }  // namespace
 
 int main(int count, char** words) {
-  if (count < 10) load::fail("usage: load_sql CLIENTS SECONDS PAUSE_MS EXTENSION CONFIG URI SETUP READ STATEMENT...");
-  const load::Plan plan(words);
+  if (count < 11)
+    load::fail("usage: load_sql CLIENTS SECONDS PAUSE_MS EXTENSION CONFIG URI SETUP READ WRITE_CHANCE STATEMENT...");
+  load::Plan plan(words);
+  plan.write_chance = std::stod(words[9]);
   if (*words[4] != '\0') start_node(words[4], words[5]);
   std::deque<Connection> clients;
   while (clients.size() < plan.clients)
-    clients.emplace_back(words[6], words[7], words[8], std::span(words + 9, words + count));
+    clients.emplace_back(words[6], words[7], words[8], std::span(words + 10, words + count));
   load::run(clients, plan);
 }

@@ -26,13 +26,13 @@ import time
 from collections.abc import Iterator
 
 import latency_django
-from latency_large import plain_file
 from latency_load import Client, percentile
 from latency_nodes import start_cluster
 from latency_postgres import PRIMARY, Postgres
-from latency_rows import INSERT, READ, UPDATE
 from latency_table import OURS, markdown, rounded
 from loopback import Failed, parser_with_build, run_main, scratch
+from workload.plain import plain_file
+from workload.schema import INSERT, KEYS, READ, UPDATE
 
 PAGE_READS = 50
 TURN_S = 0.5
@@ -40,7 +40,7 @@ ADDED_RTT_MS = 4
 WRITERS = 4  # one writer cannot reach the rate: each write takes one or two round trips
 DEFAULT, PLAIN = "default", "plain SQLite"
 PLACES = LEADER, FOLLOWER = 0, 1  # in System.clients
-NEW_KEYS = itertools.count(1)
+NEW_KEYS = itertools.cycle(range(1, KEYS))  # each has a parent row; the inserts that are not timed use KEYS itself
 FIND = "SELECT 1 FROM t WHERE id = (SELECT max(id) FROM t) AND k = ?1"
 INCREMENT = "BEGIN; SELECT n FROM account WHERE id = 1; UPDATE account SET n = n + 1 WHERE id = 1; COMMIT"
 ONLY_READ = "BEGIN; SELECT n FROM account WHERE id = 1; COMMIT;" * 10  # after these a node expects no write from the next transaction
@@ -90,7 +90,7 @@ class System:
             pages.write_rates.append(sum(moment <= ended for moment in moments) / (ended - began))
 
     def probe(self, writer: int, reader: int, key: int) -> None:
-        self.clients[writer].call("execute", INSERT, 0)
+        self.clients[writer].call("execute", INSERT, KEYS)
         self.read_everywhere()
         _, began, ended = self.clients[writer].call("execute", INSERT, key)
         self.stale += not self.clients[reader].call("execute", FIND, key)[0]

@@ -19,14 +19,15 @@ from pathlib import Path
 
 import latency_django
 from latency_django import sqlite_site
-from latency_large import plain_file
 from latency_load import PYTHON, Client, Result
 from latency_nodes import Nodes
 from latency_ours import Ours
 from latency_postgres import Postgres
-from latency_rows import INSERT, READ, ROWS
+from latency_rows import ROWS
 from latency_table import OURS, errors, latencies, rate
 from loopback import Failed, parser_with_build, run, run_main, scratch, start
+from workload.plain import plain_file
+from workload.schema import INSERT, READ
 
 READ_ONE_ROW = "import sqlite3, sys; (n,) = sqlite3.connect(sys.argv[1]).execute('SELECT n FROM account WHERE id = 1').fetchone()"
 # Not position-independent, so its table of routines is somewhere among 100 MB of constants, as in Bun.
@@ -155,7 +156,7 @@ def measure_singleton(stack: contextlib.ExitStack, ours: Ours, options: argparse
 
 def check_purchases(name: str, nodes: Nodes, results: Sequence[Result]) -> None:
     least, unknown = sum(each.commits for each in results), sum(each.unknown for each in results)
-    counts = {nodes.count(node, each) for node in nodes.ids for each in DJANGO.tables}
+    counts = {nodes.count(node, each) for node in nodes.ids for each in DJANGO.counters}
     if len(counts) != 1 or not least <= min(counts) <= least + unknown:
         raise Failed(f"{name} acknowledged {least} purchases and left {unknown} unknown, but its tables have {counts} rows")
 

@@ -18,7 +18,7 @@ import threading
 import time
 from typing import Any
 
-from latency_rows import KEYS
+from workload.schema import FOREIGN_KEYS, KEYS
 
 BUSY_TIMEOUT_S = 30
 POLL_S = 0.00005  # a reader that spins would take a processor from the nodes
@@ -30,6 +30,8 @@ class Connection:
         self.db: Any = (importlib.import_module("psycopg").connect(database, autocommit=True, prepare_threshold=0) if self.is_postgres else
                         sqlite3.connect(database, uri=True, isolation_level=None, timeout=BUSY_TIMEOUT_S, check_same_thread=False))
         self.cursor: Any = self.db.cursor()
+        if not self.is_postgres:
+            self.cursor.execute(FOREIGN_KEYS)
 
     def execute(self, statement: str, key: int) -> Any:
         if not self.is_postgres:

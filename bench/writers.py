@@ -1,4 +1,4 @@
-#!/usr/bin/python3
+#!/usr/bin/python3 -B
 """Threads that write side by side: plain SQLite (WAL, synchronous=FULL) and an embedded node, in turn, in one run.
 
 usage: bench/writers.py [BUILD_DIR] [--threads N] [--seconds S] [--rounds N] [--only NAME]      BUILD_DIR: default build/release
@@ -11,6 +11,7 @@ Printed: medians of the rounds; transactions that succeeded, that were locked ("
 """
 import argparse
 import os
+import random
 import sqlite3
 import statistics
 import subprocess
@@ -18,6 +19,8 @@ import sys
 import tempfile
 import threading
 import time
+
+from workload.schema import FOREIGN_KEYS, INSERT, KEYS, schema
 
 REPO = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 
@@ -40,13 +43,13 @@ def open_plain():
 
 
 def insert(db, thread):
-    db.execute("INSERT INTO log(thread) VALUES (?)", (thread,))
+    db.execute(INSERT, (random.randint(1, KEYS),))
 
 
 def upgrade(db, thread):
     db.execute("BEGIN")
-    (n,) = db.execute("SELECT n FROM counter WHERE id = ?", (thread,)).fetchone()
-    db.execute("UPDATE counter SET n = ? WHERE id = ?", (n + 1, thread))
+    (hits,) = db.execute("SELECT hits FROM session WHERE token = ?", (thread + 1,)).fetchone()
+    db.execute("UPDATE session SET hits = ?, k = ? WHERE token = ?", (hits + 1, random.randint(1, KEYS), thread + 1))
     db.execute("COMMIT")
 
 
@@ -57,13 +60,13 @@ def one_round(kind, build, work, threads, seconds):
     """Runs in a process and a folder of its own; prints done, locked and the longest call in ms."""
     connect = open_plain() if kind == "plain" else open_replicated(build)
     setup = connect()
-    setup.execute("CREATE TABLE log(id INTEGER PRIMARY KEY, thread INTEGER)")
-    setup.execute("CREATE TABLE counter(id INTEGER PRIMARY KEY, n INTEGER)")
-    setup.executemany("INSERT INTO counter VALUES (?, 0)", [(thread,) for thread in range(threads)])
+    for statement in schema():
+        setup.execute(statement)
     ready, results = threading.Barrier(threads), []
 
     def run(thread):
         db = connect()
+        db.execute(FOREIGN_KEYS)
         done = locked = 0
         longest = 0.0
         ready.wait()

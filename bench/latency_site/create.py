@@ -1,7 +1,7 @@
 """Creates the tables, the customers and the products, unless they are there."""
 import django
 from django.core.management import call_command
-from latency_rows import KEYS
+from workload.schema import KEYS
 
 
 def main() -> None:

@@ -2,7 +2,7 @@
 from django.db import Error, transaction
 from django.http import HttpRequest, HttpResponse
 from django.urls import path
-from latency_rows import KEYS
+from workload.schema import KEYS
 
 from latency_site.models import Customer, Item, Product, Purchase
 
