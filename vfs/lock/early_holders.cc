@@ -52,9 +52,9 @@ void EarlyHolders::await_their_base(ShimConnection& reader) {
 void EarlyHolders::await(ShimConnection& reader, const Hold& hold) {
   reader.activity.enter(Phase::kFreshens);
   Gate& gate = reader.node->gate();
-  // These two levels must work without a quorum. The others wait for a slow commit as they do for a slow leader.
+  // These two levels must work without a quorum. Other reads, and the hooks of a write, wait for a slow commit as for a slow leader.
   const bool may_be_stale = reader.level.is_local() || reader.level.kind == ReadLevel::Kind::kBounded;
-  const base::Micros deadline = gate.now() + (may_be_stale ? kStall : gate.commit_timeout());
+  const base::Micros deadline = gate.now() + (may_be_stale && !hold.is_statement ? kStall : gate.commit_timeout());
   base::MutexLock lock(mutex_);
   bool may_end = hold.thread != std::this_thread::get_id();
   while (may_end && is_listed(hold)) may_end = ended_.wait_until(mutex_, hold.since + kShortHold);

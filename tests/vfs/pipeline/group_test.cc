@@ -14,7 +14,7 @@ constexpr const char* kSchema =
     "CREATE TABLE t(id INTEGER PRIMARY KEY, v); CREATE TABLE cold(n); INSERT INTO cold VALUES (1)";
 constexpr const char* kFirst = "INSERT INTO t(v) VALUES ('first')";
 constexpr const char* kNext = "INSERT INTO t(v) VALUES ('next')";
-constexpr const char* kStrict = "INSERT INTO t VALUES (100, 'strict')";
+constexpr const char* kStrict = "INSERT INTO t VALUES (100, 'strict') RETURNING 1";
 constexpr const char* kCold = "UPDATE cold SET n = n + 1";
 
 struct ShimGroup : ::testing::Test, Scene {
