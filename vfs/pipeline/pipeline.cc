@@ -276,9 +276,10 @@ void Pipeline::acknowledge(Group& group, const Files& files) {
 
 void Pipeline::answer(Group& group, const Commit& commit, std::uint64_t digest_of_files) {
   const bool committed = commit.outcome.kind == OutcomeKind::kCommitted;
+  const bool published = commit.published || (committed && PLANTED_BUG("reader_waits_for_log"));
   for (auto& watcher : group.watchers)
     calls_.push_back(
-        [done = std::move(watcher), committed] { done(committed || PLANTED_BUG("failure_passes_guard")); });
+        [done = std::move(watcher), published] { done(published || PLANTED_BUG("failure_passes_guard")); });
   for (Group::Member& member : group.members) {
     Commit own = commit;
     if (committed) own.digest = member.digest;
@@ -314,6 +315,8 @@ void Pipeline::not_published(const base::Error& why) {
   Outcome outcome = groups_.front().outcome;
   outcome.error = why;
   grant_.apply_through = outcome.id;  // the next grant of the write lock waits for it
+  // For its watchers the group has failed: a connection that reads the files under the write lock would miss it.
+  failed_through_ = std::max(failed_through_, groups_.front().number());
   answer(groups_.front(), {outcome}, 0);
   groups_.pop_front();
   fail_from(0, {why.code, why.message + "; nothing was written", 0, why.facts});
