@@ -128,5 +128,23 @@ TEST(RareCase, LearnerWhoseAdmissionWasRolledBack_IsAdmittedAgain) {
   check(cluster);
 }
 
+// The first commit is answered before the files have it. The holder's second connection reads them, and so misses it.
+TEST(RareCase, BaseIsCommittedButPublishedLate_HolderLosesNoUpdate) {
+  for (const vfs::PipelineMode mode : {vfs::PipelineMode::kSafe, vfs::PipelineMode::kFull}) {
+    Scenario scene({});
+    Cluster& cluster = scene.cluster;
+    scene.stall(scene.leader, "apply", kSecond / 2);
+    const std::uint64_t first = cluster.local_write(scene.leader, kSecond / 10, 1, {.manner = {.mode = mode}});
+    const std::uint64_t second =
+        cluster.local_write(scene.leader, 5 * kSecond, 1,
+                            {.manner = {.open = kSecond, .kind = sim::TxKind::kSecondConnection, .mode = mode}});
+    settle(cluster);
+    ASSERT_TRUE(scene.until([&] { return scene.has_operation(scene.leader, first); }));
+    EXPECT_EQ(cluster.pipeline_counts().unpublished, 1U);
+    EXPECT_EQ(cluster.op(second), OpState::kRefused);
+    check(cluster);
+  }
+}
+
 }  // namespace
 }  // namespace node_test

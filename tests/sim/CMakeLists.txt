@@ -15,7 +15,7 @@ if(TARGET hql_node)
   hql_library(simcluster SOURCES brief/brief_faults.cc brief/brief_run.cc shared/singleton_work.cc
     cluster.cc invariants.cc lease_watch.cc log_watch.cc losses.cc member_work.cc pipeline_work.cc rare_work.cc
     reader_work.cc rot_work.cc shared/shared_client.cc shared/shared_listen_client.cc shared/shared_lock_client.cc shared/shared_watch.cc
-    shared/shared_work.cc sim_executor.cc sim_image.cc sim_old_library.cc sim_run.cc sim_turns.cc sim_writer.cc writer_work.cc DEPS
+    shared/shared_work.cc sim_executor.cc sim_image.cc sim_kinds.cc sim_old_library.cc sim_run.cc sim_turns.cc sim_writer.cc writer_work.cc DEPS
     simseams node vfs wal base)
   add_executable(sim sim_main.cc)
   target_link_libraries(sim PRIVATE hql_flags hql_simcluster)
@@ -26,7 +26,8 @@ if(TARGET hql_node)
   hql_together(sim_planted)
   hql_add_test(sim_planted COMMAND $<TARGET_FILE:sim_planted> LABELS soak)
   foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure
-      begins_on_barrier released_lease_stays returned_lease_stays no_drift_margin new_leader_no_wait new_leader_waits_default)
+      begins_on_barrier released_lease_stays returned_lease_stays no_drift_margin new_leader_no_wait new_leader_waits_default
+      reader_waits_for_log)
     hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator slow)
   endforeach()
 

@@ -567,7 +567,9 @@ std::uint64_t Cluster::local_write(NodeId id, Micros timeout, std::size_t count,
   std::vector<std::uint64_t> numbers;
   for (std::size_t i = 0; i < count; ++i) numbers.push_back(new_op(id, besides.database));
   const auto answered = [this, numbers, done = besides.done](const LocalResult& result) {
-    if (result.seen != 0) ops_.at(result.seen).seen = true;
+    if (result.confirmed != 0) ops_.at(result.confirmed).confirmed = true;
+    if (result.handed_out != 0) ops_.at(result.handed_out).handed_out = true;
+    ops_.at(numbers.front()).computed_from = result.computed_from;
     for (const std::uint64_t number : numbers) {
       switch (result.outcome.kind) {
         case vfs::OutcomeKind::kCommitted:
@@ -664,16 +666,20 @@ std::string Cluster::check_content() const {
 }
 
 std::string Cluster::check_content(NodeId id, const std::string& database) const {
+  const SimImage* const image = this->image(id, database);
+  const std::vector<std::uint64_t> history = image != nullptr ? image->operations() : std::vector<std::uint64_t>();
   std::map<std::uint64_t, int> times;
-  if (const SimImage* const image = this->image(id, database))
-    for (const std::uint64_t op : image->operations()) ++times[op];
+  for (const std::uint64_t op : history) ++times[op];
   for (const auto& [number, op] : ops_) {
     if (op.database != database) continue;
     const int seen = times.count(number) != 0 ? times[number] : 0;
     const std::string what = "operation " + std::to_string(number) + " of node " + std::to_string(op.node.value);
     if (seen > 1) return what + " was applied " + std::to_string(seen) + " times";
     if (op.state == OpState::kAcked && seen == 0) return what + " was acknowledged and is lost";
-    if (op.seen && seen == 0) return what + " was read as committed and is not there (R23)";
+    if (op.confirmed && seen == 0) return "false result: it stems from " + what + ", which never committed (R23)";
+    if (op.handed_out && seen == 0) return "dirty read: a program got " + what + ", which never committed (R23)";
+    if (const auto at = op.computed_from; at && seen != 0 && (*at >= history.size() || history[*at] != number))
+      return "lost update: " + what + " does not follow the " + std::to_string(*at) + " operations that it read";
     if (op.state == OpState::kRefused && seen != 0) return what + " was refused (" + op.error + ") and is there";
     if (op.state == OpState::kPending) return what + " was never answered";
     times.erase(number);

@@ -201,7 +201,9 @@ class Cluster {
     std::uint64_t boot = 0;
     std::string error;
     std::string database;
-    bool seen = false;  // LocalResult::seen of another one
+    bool confirmed = false;                    // LocalResult::confirmed of another one
+    bool handed_out = false;                   // LocalResult::handed_out of another one
+    std::optional<std::size_t> computed_from;  // of its LocalResult, for the first operation of a transaction
   };
   struct Other {  // a database besides kDatabase, each under a name of its own
     OpState created = OpState::kPending;

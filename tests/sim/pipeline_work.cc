@@ -34,6 +34,7 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
   Cluster::Besides besides;
   besides.database = database;
   besides.manner = {.open = static_cast<Micros>(random_.below(kMillisecond))};
+  if (random_.chance(1, 2)) besides.manner.kind = static_cast<TxKind>(random_.below(kTxKindCount));
   besides.done = [this, id, database, left](OpState, const base::Error&) {
     cluster_.scheduler().lane(NodeId{}, "writers").post([=, this] { write(id, database, left - 1); });
   };
@@ -41,10 +42,10 @@ void PipelineWork::write(NodeId id, const char* database, std::uint64_t left) {
   cluster_.local_write(id, static_cast<Micros>(timeout_ms) * kMillisecond, 1 + random_.below(3), besides);
 }
 
-void PipelineWork::write_once(NodeId id, Micros open, Micros timeout) {
+void PipelineWork::write_once(NodeId id, const Manner& manner, Micros timeout) {
   Cluster::Besides besides;
   besides.database = kDatabases[0];
-  besides.manner = {.open = open};
+  besides.manner = manner;
   if (cluster_.image(id, besides.database) != nullptr) cluster_.local_write(id, timeout, 1, besides);
 }
 
@@ -54,17 +55,37 @@ bool PipelineWork::settle() {
 
 bool PipelineWork::strand() {
   const NodeId id = any_node();
-  write_once(id, 0, 5 * kSecond);  // brings the lease here
+  write_once(id, {.open = 0}, 5 * kSecond);  // brings the lease here
   if (!settle()) return false;
   cluster_.log("what node " + std::to_string(id.value) + " sends gets lost");
   for (const NodeId other : cluster_.ids())
     if (other != id) cluster_.network().block(id, other);
-  write_once(id, 0, 20 * kMillisecond);
-  for (int count = 0; count < 3; ++count) write_once(id, random_.chance(1, 3) ? 40 * kMillisecond : 0, 5 * kSecond);
+  write_once(id, {.open = 0}, 20 * kMillisecond);
+  const auto open = [this](std::uint64_t late_one_in) {
+    return random_.chance(1, late_one_in) ? 40 * kMillisecond : 0;
+  };
+  for (const TxKind kind : {TxKind::kNoChange, TxKind::kError, TxKind::kRollback}) {
+    const bool is_full = kind == TxKind::kRollback || random_.chance(1, 2);
+    const auto mode = is_full ? vfs::PipelineMode::kFull : vfs::PipelineMode::kSafe;
+    write_once(id, {.open = open(12), .kind = kind, .mode = mode}, 5 * kSecond);
+  }
+  for (int count = 0; count < 3; ++count) write_once(id, {.open = open(3)}, 5 * kSecond);
   cluster_.run_for(50 * kMillisecond);
   for (const NodeId other : cluster_.ids())
     if (other != id) cluster_.network().break_connection(id, other);
   cluster_.network().heal_all();
+  return settle();
+}
+
+bool PipelineWork::stall_applier(Micros timeout) {
+  constexpr Micros kStalled = vfs::kStall + 100 * kMillisecond;
+  const NodeId id = any_node();
+  write_once(id, {.open = 0}, 5 * kSecond);  // brings the lease here
+  if (!settle()) return false;
+  cluster_.log("the applier of node " + std::to_string(id.value) + " stalls");
+  cluster_.scheduler().lane(id, "apply").post([this] { cluster_.scheduler().spend(kStalled); });
+  write_once(id, {.open = 0}, timeout);
+  write_once(id, {.open = kStalled, .kind = TxKind::kSecondConnection, .mode = vfs::PipelineMode::kFull}, 5 * kSecond);
   return settle();
 }
 
@@ -76,11 +97,11 @@ bool PipelineWork::fail_transfer() {
   for (const NodeId id : cluster_.ids())
     if (id != leader)
       cluster_.disk(id).set_latency([](DiskOp op, std::size_t) { return op == DiskOp::kSync ? 3 * kSecond : 0; });
-  write_once(leader, 0, 20 * kMillisecond);
+  write_once(leader, {.open = 0}, 20 * kMillisecond);
   cluster_.run_for(50 * kMillisecond);
   cluster_.node(leader)->transfer_leader(target, cluster_.node(leader)->now() + 100 * kMillisecond, [](const auto&) {});
   cluster_.run_for(2 * kSecond);  // the drain, and the election timeout after which the transfer is given up
-  write_once(leader, 0, 10 * kSecond);
+  write_once(leader, {.open = 0}, 10 * kSecond);
   for (const NodeId id : cluster_.ids()) cluster_.disk(id).set_latency({});
   return settle();
 }

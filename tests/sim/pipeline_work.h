@@ -17,12 +17,14 @@ class PipelineWork {
   [[nodiscard]] bool strand();
   // For such a cluster too. A leadership transfer fails while a transaction is undecided, and the same leader serves the next one.
   [[nodiscard]] bool fail_transfer();
+  // For such a cluster too. A commit with this timeout is published late, while the next writer reads through a second connection.
+  [[nodiscard]] bool stall_applier(base::Micros timeout);
   void stop() { working_ = false; }
 
  private:
   // An application that makes `left` transactions, each right after the answer to the last.
   void write(base::NodeId id, const char* database, std::uint64_t left);
-  void write_once(base::NodeId id, base::Micros open, base::Micros timeout);
+  void write_once(base::NodeId id, const Manner& manner, base::Micros timeout);
   [[nodiscard]] bool settle();  // false: an operation was never answered
   void disturb(base::NodeId id, const char* database);
   base::NodeId any_node();

@@ -28,6 +28,7 @@ struct PlantedBug {
 // Far more than any bug needs, because each change of the nodes moves the first failure to another seed.
 constexpr std::uint64_t kSeedsMax = 600;
 
+const sim::RunOptions kFewFaults = {.steps = 5};
 const sim::RunOptions kShortLogs = {.log_keep = 2000};
 const sim::RunOptions kMembers = {.spares = 2};
 const sim::RunOptions kOldLibraries = {.old_libraries = true};
@@ -40,6 +41,9 @@ const sim::RunOptions kStormOfMembers = {.spares = 1, .storm = 60, .steps = 2};
 const sim::RunOptions kStormWithRot = {.rot = true, .storm = 60, .steps = 0};
 const sim::RunOptions kLongLeases = {.storm = 60, .steps = 0, .read_lease_ms = 1500};
 constexpr std::string_view kStale = "stale read";
+constexpr std::string_view kDirty = "dirty read";
+constexpr std::string_view kFalseResult = "false result";
+constexpr std::string_view kLostUpdate = "lost update";
 
 const PlantedBug kBugs[] = {
     {"lease_ignored", "a transaction is taken under a lease that has ended, and its parent is not checked (R6)", {}},
@@ -95,8 +99,23 @@ const PlantedBug kBugs[] = {
     {"begins_on_barrier", "a transaction begins on a pending barrier", {}, "vfs/pipeline/invariants.cc"},
     {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", kShortLogs},
     {"unknown_is_not_applied", "a group with an unknown outcome is told not applied (R7)", {}},
-    {"failure_passes_guard", "who waits at a pending page reads it although its group has failed (R23)", {}},
-    {"failure_is_forgotten", "who comes to a pending page after its group has failed reads it (R23)", {}},
+    {"failure_passes_guard", "who waits for a group is not told that it has failed (R23)", {}},
+    {"failure_is_forgotten", "who asks for a group after its failure is told that it is published (R23)", {}},
+    // What a program learns of pending pages (R23).
+    {"hands_out_begins_early", "with safe, a statement that returns rows begins on pending pages", kFewFaults, kDirty},
+    {"full_promises_safe", "a program trusts the rows of an open transaction with full", kFewFaults, kDirty},
+    {"noop_does_not_wait", "a write without a change returns before its base is decided", kFewFaults, kFalseResult},
+    {"noop_keeps_result", "a write without a change ignores that its base has failed", kFewFaults, kFalseResult},
+    {"error_does_not_wait", "a write with an error returns before its base is decided", kFewFaults, kFalseResult},
+    {"error_keeps_result", "a write with an error ignores that its base has failed", kFewFaults, kFalseResult},
+    {"rollback_does_not_wait", "a rollback returns before its base is decided", kFewFaults, kFalseResult},
+    {"rollback_keeps_result", "a rollback ignores that its base has failed", kFewFaults, kFalseResult},
+    {"second_begins_early", "with safe, an explicit transaction begins on pending pages", kFewFaults, kLostUpdate},
+    {"reader_does_not_wait", "a second connection does not wait for the holder's base", kFewFaults, kLostUpdate},
+    {"reader_waits_for_log", "a group counts as published when it is only committed", kFewFaults, kLostUpdate},
+    {"timeout_dooms_nobody", "a reader gives up, and the holder still commits", kFewFaults, kLostUpdate},
+    {"failed_wait_dooms_nobody", "the wait of a reader fails, and the holder still commits", kFewFaults, kLostUpdate},
+    {"asynchronous_commit", "a commit returns before the log has decided", kFewFaults, "acknowledged and is lost"},
     // Read leases (R24).
     {"lease_from_answer", "a read lease counts from its grant, and not from its request", kStorm, kStale},
     {"lease_before_publish", "a read lease counts before its index is published", kStorm, kStale},

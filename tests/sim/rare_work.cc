@@ -43,7 +43,7 @@ bool RareWork::disturb_lease() {
   if (!settle()) return false;
   using Scenario = void (RareWork::*)();
   constexpr Scenario kScenarios[] = {&RareWork::delay_proposal, &RareWork::repeat_proposal,
-                                     &RareWork::grant_ahead_of_entries};
+                                     &RareWork::grant_ahead_of_entries, &RareWork::commit_unheard};
   (this->*kScenarios[random_.below(std::size(kScenarios))])();
   return settle();
 }
@@ -63,6 +63,18 @@ void RareWork::repeat_proposal() {
   write(follower_, {.careful = true, .open = 30 * kMillisecond});
   cluster_.run_for(10 * kMillisecond);
   write(leader_);
+  cluster_.run_for(3 * kSecond);
+}
+
+void RareWork::commit_unheard() {
+  cluster_.log("a follower hears of the next leader before it hears that its proposal is committed");
+  std::vector<NodeId> others = cluster_.ids();
+  std::erase_if(others, [this](NodeId id) { return id == leader_ || id == follower_; });
+  cluster_.network().clog(leader_, follower_, 2 * kSecond);
+  write(follower_);
+  cluster_.run_for(30 * kMillisecond);
+  if (node::Node* const leader = cluster_.node(leader_))
+    leader->transfer_leader(others.front(), leader->now() + 2 * kSecond, [](const auto&) {});
   cluster_.run_for(3 * kSecond);
 }
 

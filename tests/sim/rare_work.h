@@ -25,6 +25,7 @@ class RareWork {
   void delay_proposal();
   void repeat_proposal();
   void grant_ahead_of_entries();
+  void commit_unheard();
 
   Cluster& cluster_;
   base::Random random_;

@@ -8,7 +8,8 @@
 // The content is a list of operation ids (8 bytes each from page 2 on), so that a test can count how often each operation was applied.
 // transact() is a local write transaction: what a connection through the shim does (sim_writer.cc). Some of them go into the log as chains (R15),
 // part by part over time; a few of these are given up in the middle, or leave out a part. They take their turns from the real vfs::Pipeline
-// (sim_turns.cc). Only those of old attached libraries take WRITER while the pipeline is idle (sim_old_library.cc). One thread; lanes as in reality.
+// (sim_turns.cc, sim_kinds.cc). Only those of old attached libraries take WRITER while the pipeline is idle (sim_old_library.cc).
+// One thread; lanes as in reality.
 #pragma once
 
 #include <deque>
@@ -50,6 +51,17 @@ struct ImageParts {
   PipelineCounts* counts = nullptr;
 };
 
+// What a transaction of the pipeline does. The first three are self-contained writes.
+enum class TxKind : std::uint8_t {
+  kWrite,
+  kNoChange,
+  kError,
+  kHandsOut,          // gives rows to its program, and commits
+  kRollback,          // gives rows to its program, and rolls back
+  kSecondConnection,  // reads through another connection of its process, and commits
+};
+inline constexpr std::uint64_t kTxKindCount = 6;
+
 // How the process behaves to which a local transaction belongs.
 struct Manner {
   // Another process than the node's (server/service/attached_writers.h). Only such a one ends or stands still by itself.
@@ -59,7 +71,9 @@ struct Manner {
   bool fence_of_uri = false;  // its fence is that of all transactions of the connection
   base::Micros open = -1;     // the transaction stays open for so long before it commits; below 0: a random short time
   base::Micros lingers = 0;   // it stands still for so long between the outcome and what SQLite does then
-  base::Micros killed_after = 0;  // so long after it has asked for WRITER; 0: never
+  base::Micros killed_after = 0;          // so long after it has asked for WRITER; 0: never
+  std::optional<TxKind> kind;             // nothing: kWrite or kHandsOut
+  std::optional<vfs::PipelineMode> mode;  // nothing: any
 };
 
 struct LocalWork {
@@ -74,9 +88,12 @@ struct LocalWork {
 struct LocalResult {
   vfs::Outcome outcome;
   bool changed = false;
-  base::LogId snapshot;    // last transaction that it saw
-  std::size_t count = 0;   // operations in the database when it began
-  std::uint64_t seen = 0;  // a pending operation that it has read, after it was told that this is committed (R23)
+  base::LogId snapshot;   // last transaction that it saw
+  std::size_t count = 0;  // operations in the database when it began
+  // The newest pending operation that it has read, or 0. Each of the two must be committed (R23).
+  std::uint64_t confirmed = 0;               // its result stems from it, or it was told that this is published
+  std::uint64_t handed_out = 0;              // its program got it, without pipeline=full
+  std::optional<std::size_t> computed_from;  // its write depends on so many operations, and must directly follow them
 };
 
 class SimImage final : public pages::DatabaseImage {
@@ -145,10 +162,13 @@ class SimImage final : public pages::DatabaseImage {
     bool over = false;
     // The rest is for one that goes through the pipeline.
     vfs::PipelineMode mode = vfs::PipelineMode::kSafe;
+    TxKind kind = TxKind::kWrite;
     vfs::Tip tip;
     Pages snapshot;
+    std::uint64_t last_pending = 0;  // the newest operation in the layers of the tip; 0: none, or the pages have rotted
+    bool is_on_pending = false;      // it does not know yet that these layers are published
+    bool is_chain = false;
     bool is_resent = false;
-    bool awaits_pending = false;
     bool in_group = false;
     bool has_outcome = false;
     std::optional<base::Error> doomed;  // it has lost the write lock of the pipeline
@@ -194,12 +214,20 @@ class SimImage final : public pages::DatabaseImage {
   void end_turn(const TransactionPtr& transaction, vfs::Outcome outcome);
   void end_or_resend(const TransactionPtr& transaction, vfs::Outcome outcome);
   void begin_on(const TransactionPtr& transaction, const vfs::Tip& tip);
-  enum class Wait : std::uint8_t { kToBegin, kAtTheGuard };
-  void await_pending(const TransactionPtr& transaction, Wait wait, const base::Task& then);
-  void commit_on_tip(const TransactionPtr& transaction, bool is_chain);
+  void commit_on_tip(const TransactionPtr& transaction);
   void join_group(const CommitPtr& commit);
   void check_answer(const Transaction& transaction, const vfs::Commit& answer);
   void answered(const TransactionPtr& transaction, const vfs::Outcome& outcome);
+
+  // sim_kinds.cc
+  enum class Waited : std::uint8_t { kPublished, kFailed, kTimedOut };
+  void await_base(const TransactionPtr& transaction, std::optional<base::Micros> timeout,
+                  const std::function<void(Waited)>& then);
+  void admit(const TransactionPtr& transaction);
+  void run_statements(const TransactionPtr& transaction);
+  void read_under_lock(const TransactionPtr& holder, const base::Task& then);
+  void begin_commit(const TransactionPtr& transaction);
+  void end_without_commit(const TransactionPtr& transaction);
 
   // sim_old_library.cc
   void take_lease(const TransactionPtr& transaction);

@@ -395,6 +395,9 @@ class Run {
   void rare_cases() {
     for (int count = 0; count < 3 && ok(); ++count)
       if (!bursts_.strand()) fail("liveness: an operation behind a lost entry was never answered");
+    for (const Micros timeout : {100 * kMillisecond, 5 * kSecond})  // ends during the stall, or after it
+      if (ok() && !bursts_.stall_applier(timeout))
+        fail("liveness: an operation behind a stalled applier was never answered");
     if (ok() && !bursts_.fail_transfer()) fail("liveness: an operation behind a failed transfer was never answered");
     if (ok() && !rare_.disturb_lease()) fail("liveness: an operation with a disturbed lease was never answered");
     if (ok() && options_.old_libraries && !(rare_.fail_publication() && recovers(120 * kSecond)))

@@ -1,5 +1,5 @@
 // Local write transactions of the simulated database (sim_image.h) that go through the real vfs::Pipeline: the steps of
-// vfs/image/database_pipeline.cc for its owner, and those of vfs/shim/ and vfs/snapshot/guard.cc for a connection.
+// vfs/image/database_pipeline.cc for its owner, and those of vfs/shim/ for the lock and the commit of a connection.
 #include <algorithm>
 #include <utility>
 
@@ -100,6 +100,9 @@ void SimImage::queue_for_turn(const TransactionPtr& transaction) {
   transaction->mode = transaction->work.executor || random_.chance(1, 16) ? vfs::PipelineMode::kOff
                       : random_.chance(1, 2)                              ? vfs::PipelineMode::kSafe
                                                                           : vfs::PipelineMode::kFull;
+  const Manner& manner = transaction->work.manner;
+  if (manner.mode) transaction->mode = *manner.mode;
+  transaction->kind = manner.kind.value_or(random_.chance(1, 2) ? TxKind::kWrite : TxKind::kHandsOut);
   queue_.push_back(transaction);
   const Micros now = parts_.env->now();
   const Micros deadline = transaction->work.deadline;
@@ -165,7 +168,7 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
     if (tip.digest != transaction->tip.digest)
       return end_turn(transaction, not_applied(base::make_error(Code::kLeaseLost, "its chain was overtaken")));
     transaction->tip.grant = tip.grant;
-    return commit_on_tip(transaction, true);
+    return commit_on_tip(transaction);
   }
   transaction->tip = tip;
   Pages& snapshot = transaction->snapshot = pages_;
@@ -180,55 +183,21 @@ void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) 
   if (!parts_.rot && digest_with(pending, tip.page_count) != tip.digest)
     parts_.breach("the layers of a tip of " + name_ + " do not give its digest");
   transaction->result.snapshot = tip.published;
-  transaction->result.count = operations_in(snapshot).size();
-  const bool is_chain = (chain_ > 0 && !transaction->work.executor) ||
-                        (parts_.chain_one_in > 0 && random_.chance(1, 2 * parts_.chain_one_in));
-  const auto run = [this, transaction, is_chain] {
-    parts_.sql->post_at(parts_.env->now() + time_open(transaction->work), [this, transaction, is_chain] {
-      if (!transaction->over) commit_on_tip(transaction, is_chain);
-    });
-  };
-  if (tip.layers.empty()) return run();
-  // Every transaction reads the last page, which is pending. Under kSafe only a blind insert begins on it (R23).
-  const bool full = transaction->mode == vfs::PipelineMode::kFull;
-  const bool begins = full || random_.chance(1, 2);
-  const bool has_unique_index = !full && random_.chance(1, 2);
-  if (begins && !is_chain && !has_unique_index) return run();
-  await_pending(transaction, begins ? Wait::kAtTheGuard : Wait::kToBegin, run);
-}
-
-void SimImage::await_pending(const TransactionPtr& transaction, Wait wait, const base::Task& then) {
-  const std::vector<std::uint64_t> seen = sound() ? operations_in(transaction->snapshot) : std::vector<std::uint64_t>();
-  const std::uint64_t last = seen.empty() ? 0 : seen.back();
-  const auto resume = [this, transaction, wait, then, last](bool committed) {
-    if (transaction->over) return;
-    transaction->awaits_pending = false;
-    if (!committed)
-      return end_turn(transaction, not_applied(base::make_error(Code::kLeaseLost, "its base has failed")));
-    ++(wait == Wait::kToBegin ? parts_.counts->waited_to_begin : parts_.counts->waited);
-    transaction->result.seen = last;
-    // The parts of a chain need the lease of now (vfs/shim/chain_writer.cc).
-    if (const Result<vfs::Tip> now = pipeline_.tip(files())) transaction->tip.grant = now->grant;
-    then();
-  };
-  transaction->awaits_pending = true;
-  // Sometimes the group has its outcome before the page is read.
-  const bool late = wait == Wait::kAtTheGuard && random_.chance(1, 2);
-  const Micros reads_after = late ? static_cast<Micros>(random_.below(20 * base::kMillisecond)) : 0;
-  parts_.sql->post_at(parts_.env->now() + reads_after, [this, resume, group = transaction->tip.layers.back()->group] {
-    pipeline_.watch(group, [this, resume](bool committed) { parts_.sql->post([=] { resume(committed); }); });
-    go_on();
-  });
-  if (wait == Wait::kAtTheGuard) return;
-  parts_.sql->post_at(parts_.env->now() + vfs::kStall, [this, transaction] {
-    if (!transaction->over && transaction->awaits_pending)
-      end_turn(transaction, not_applied(base::make_error(Code::kBusy, "another transaction commits")));
-  });
+  const std::vector<std::uint64_t> seen = operations_in(snapshot);
+  transaction->result.count = seen.size();
+  transaction->is_on_pending = !tip.layers.empty();
+  if (!parts_.rot || sound()) {
+    transaction->result.computed_from = seen.size();
+    if (transaction->is_on_pending) transaction->last_pending = seen.back();
+  }
+  transaction->is_chain = (chain_ > 0 && !transaction->work.executor) ||
+                          (parts_.chain_one_in > 0 && random_.chance(1, 2 * parts_.chain_one_in));
+  admit(transaction);
 }
 
 // --- the commit --------------------------------------------------------------------------------------------------------------
 
-void SimImage::commit_on_tip(const TransactionPtr& transaction, bool is_chain) {
+void SimImage::commit_on_tip(const TransactionPtr& transaction) {
   const LocalWork& work = transaction->work;
   if (transaction->doomed || work.ops.empty())
     return end_turn(transaction, not_applied(transaction->doomed.value_or(base::Error{})));
@@ -259,7 +228,7 @@ void SimImage::commit_on_tip(const TransactionPtr& transaction, bool is_chain) {
   tx.requests = work.requests;
   transaction->result.changed = true;
   turn_->committing = !work.manner.attached;
-  if (is_chain) plan_chain(*commit);
+  if (transaction->is_chain) plan_chain(*commit);
   send_part(commit);
 }
 
