@@ -138,7 +138,7 @@ set(HQL_PLANTED cache/caches.cc cache/locks.cc node/snapshot/catchup.cc node/for
     node/write/lease.cc node/write/lease_desk.cc node/write/lease_exchange.cc node/apply/ledger.cc node/cluster/lives.cc node/write/origins.cc node/storage/scrub.cc node/site.cc
     node/write/stuck_writers.cc node/storage/upkeep.cc raft/replication.cc raft/conditional_commit.cc raft/read_index.cc
     node/read/acknowledgements.cc node/read/freshness.cc node/read/lease_holders.cc node/read/read_lease.cc tests/sim/reader_work.cc
-    node/read/lease_time.cc vfs/pipeline/pipeline.cc)
+    node/read/lease_time.cc vfs/pipeline/pipeline.cc tests/sim/sim_kinds.cc)
 list(TRANSFORM HQL_PLANTED PREPEND ${CMAKE_SOURCE_DIR}/)
 
 # Unity build (HQL_TOGETHER): files of one target whose own names differ are compiled as one unit. Their headers are then read once, and
