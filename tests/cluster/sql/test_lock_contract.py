@@ -1,7 +1,7 @@
 """Locks behave as in SQLite: random interleavings of several connections give the same on a replicated database as on a plain WAL file.
 
-It compares rows, primary result codes, who blocks, how long a busy timeout lasts at least, and each connection's transaction state.
-lock_contract/comparison.py has the differences that are allowed.
+It compares rows, primary result codes, counts of changes, constraint errors, who blocks, how long a busy timeout lasts at least, and each
+connection's transaction state. lock_contract/comparison.py has the differences that are allowed.
 
     HQL_SEED                the first seed
     HQL_SEEDS               how many seeds each scene runs
@@ -11,12 +11,14 @@ lock_contract/comparison.py has the differences that are allowed.
 import os
 import subprocess
 import sys
+from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, Cluster, Workspace, host_environment, new_seed, scaled, scenes  # noqa: E402
+from harness import BUILD, Cluster, Workspace, host_environment, named, new_seed, scaled, scenes  # noqa: E402
+from harness.other_sqlite import library  # noqa: E402
 from lock_contract.host import host_main  # noqa: E402
 
-SUBJECTS = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain")
+SUBJECTS = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain", "lost_quorum")
 QUICK_SEEDS = 16
 SOAK_SEEDS = scaled(400, 1500, 6000)
 # Without a limit, a transaction that wrongly holds the write lock is not ended for the one that waits.
@@ -83,9 +85,28 @@ def attached_full_long(workspace: Workspace) -> None:
     as_attached(workspace, "full", SOAK_SEEDS)
 
 
+def lost_quorum(workspace: Workspace) -> None:
+    run_host(workspace, "lost_quorum", 1)
+
+
+def with_sqlite(which: str, scene: Callable[[Workspace], None], workspace: Workspace) -> None:
+    os.environ["LD_LIBRARY_PATH"] = library(which)
+    scene(workspace)
+
+
+def oldest_and_newest(*listed: Callable[[Workspace], None]) -> list[Callable[[Workspace], None]]:
+    return [named(f"{scene.__name__}_{which}", with_sqlite, which, scene) for scene in listed for which in ("oldest", "newest")]
+
+
+def owner_safe_short(workspace: Workspace) -> None:
+    as_owner(workspace, "safe", QUICK_SEEDS // 2)
+
+
 SCENES = scenes(plain,
-                slow=(owner_safe, owner_full, attached_safe, attached_full),
-                soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long))
+                slow=(owner_safe, owner_full, attached_safe, attached_full, lost_quorum),
+                outside=oldest_and_newest(owner_safe_short, lost_quorum),
+                soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long,
+                      *oldest_and_newest(attached_safe_long, owner_full_long)))
 
 if __name__ == "__main__":
     host_main(*sys.argv[2:])

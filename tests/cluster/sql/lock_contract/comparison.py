@@ -158,6 +158,8 @@ def name_difference(record: Record, ours: Outcome) -> str:
         return "not locked where SQLite is"
     if ours.code != plain.code:
         return "another code"
+    if ours.rows == plain.rows:
+        return "another constraint error" if ours.constraint else "another count of changes"
     return f"{ours.rows[0][0]} where SQLite's is {plain.rows[0][0]}" if ours.rows in (CHANGED, UNCHANGED) and plain.rows else "other rows"
 
 

@@ -3,6 +3,7 @@
     test_lock_contract.py --host SCENE FIRST_SEED COUNT [CONFIG PIPELINE]
 
 With CONFIG it starts that node, or attaches to it. Without, it compares a plain file with a plain file.
+The scene `lost_quorum` runs one seed, on nodes of its own.
 """
 import contextlib
 import itertools
@@ -20,7 +21,8 @@ from typing import NoReturn
 from harness import BUILD, EXTENSION, PATIENCE, PATIENCE_MS
 
 from lock_contract.comparison import Comparison, Mismatch, compare
-from lock_contract.libsqlite import Connection, quote
+from lock_contract.libsqlite import Connection, library, quote
+from lock_contract.lost_quorum import run_lost_quorum
 from lock_contract.players import Players
 from lock_contract.reference import PLAIN_SETUP, record_script
 from lock_contract.script import Step, generate
@@ -111,6 +113,8 @@ def run_seeds(scene: str, subject: Subject, seeds: range) -> bool:
     failed: dict[str, list[int]] = {}
     for seed in seeds:
         repeat = f"HQL_BUILD={BUILD} HQL_SEED={seed} HQL_SEEDS=1 scripts/pytest tests/cluster/sql/test_lock_contract.py::{scene}"
+        if other_sqlite := os.environ.get("LD_LIBRARY_PATH"):
+            repeat = f"LD_LIBRARY_PATH={other_sqlite} {repeat}"
         try:
             comparison = judge(subject, generate(seed), STEP_PATIENCE)
         except BaseException:
@@ -134,8 +138,12 @@ def run_seeds(scene: str, subject: Subject, seeds: range) -> bool:
 
 def host_main(scene: str, first_seed: str, count: str, *node: str) -> NoReturn:
     try:
-        subject = replicated_subject(*node) if node else plain_subject
-        passed = run_seeds(scene, subject, range(int(first_seed), int(first_seed) + int(count)))
+        print(f"  SQLite {library.sqlite3_libversion().decode()}")
+        if scene == "lost_quorum":
+            passed = run_lost_quorum(int(first_seed))
+        else:
+            subject = replicated_subject(*node) if node else plain_subject
+            passed = run_seeds(scene, subject, range(int(first_seed), int(first_seed) + int(count)))
     except BaseException:
         traceback.print_exc()
         os._exit(1)  # a normal exit would wait for the threads that are blocked

@@ -18,6 +18,8 @@ for name, result, *parameters in (
     ("open_v2", c_int, c_char_p, POINTER(c_void_p), c_int, c_char_p),
     ("close", c_int, c_void_p),
     ("errmsg", c_char_p, c_void_p),
+    ("libversion", c_char_p),
+    ("changes", c_int, c_void_p),
     ("extended_errcode", c_int, c_void_p),
     ("enable_load_extension", c_int, c_void_p, c_int),
     ("prepare_v2", c_int, c_void_p, c_char_p, c_int, POINTER(c_void_p), c_void_p),
@@ -82,8 +84,14 @@ class Connection:
     def close(self) -> None:
         assert library.sqlite3_close(self.handle) == OK, self.error()
 
+    def error_text(self) -> str:
+        return library.sqlite3_errmsg(self.handle).decode()
+
     def error(self) -> str:
-        return f"{library.sqlite3_errmsg(self.handle).decode()}, code {self.extended_code()}"
+        return f"{self.error_text()}, code {self.extended_code()}"
+
+    def changes(self) -> int:
+        return library.sqlite3_changes(self.handle)
 
     def extended_code(self) -> int:
         return library.sqlite3_extended_errcode(self.handle)

@@ -7,22 +7,26 @@ from dataclasses import dataclass, field, replace
 
 from harness import PATIENCE, PATIENCE_MS
 
-from lock_contract.libsqlite import BUSY, CODE_NAMES, DONE, OK, ROW, TXN_NONE, Connection, Row, Statement
+from lock_contract.libsqlite import BUSY, CODE_NAMES, CONSTRAINT, DONE, OK, ROW, TXN_NONE, Connection, Row, Statement
 from lock_contract.script import CONNECTION_COUNT_MAX, DATA_VERSION, HANDLER_RETRIES, SCHEMA, SHORT_TIMEOUT_MS, THREAD_COUNT, Action, Step, Wait
 
 CHANGED, UNCHANGED = (("changed",),), (("unchanged",),)
+WRITES = ("INSERT", "UPDATE", "DELETE", "REPLACE", "WITH")
 State = tuple[bool, int]  # sqlite3_get_autocommit(), sqlite3_txn_state()
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """What a step returned. Two are equal if their primary codes and rows are."""
+    """What a step returned. Two are equal if their primary codes, rows, counts of changes and constraint errors are."""
     code: int
     rows: tuple[Row, ...] = ()
     error: str = field(default="", compare=False)
     extended_code: int = field(default=0, compare=False)
     seconds: float = field(default=0, compare=False)
     handler_gave_up: bool = field(default=False, compare=False)
+    changes: int | None = None  # of a write that succeeded
+    texts: tuple[str, ...] = field(default=(), compare=False)  # of an error, before and after the reset of its statement
+    constraint: tuple[int | str, ...] = ()  # the extended code and the texts of a constraint error
 
     @property
     def locked(self) -> bool:
@@ -30,7 +34,8 @@ class Outcome:
 
     def __str__(self) -> str:
         rows = " ".join("|".join(map(str, row)) for row in self.rows)
-        return " ".join(filter(None, (CODE_NAMES.get(self.code, str(self.code)), rows, self.error and f"({self.error})")))
+        changes = "" if self.changes is None else f"changes={self.changes}"
+        return " ".join(filter(None, (CODE_NAMES.get(self.code, str(self.code)), rows, changes, self.error and f"({self.error})")))
 
 
 class Player:
@@ -66,7 +71,7 @@ class Player:
     def open(self) -> None:
         if self.db is None:
             self.db = Connection(self.uri)
-            for sql in self.setup:
+            for sql in (*self.setup, "PRAGMA foreign_keys = ON"):
                 self.db.query(sql)
             self.db.query("SELECT count(*) FROM t")  # a connection that has never read ignores sqlite3_wal_checkpoint_v2()
             self.wait, self.data_version = None, ()
@@ -118,13 +123,16 @@ class Player:
             self.cursor = statement
             return self.step_cursor()
         code, rows = statement.run()
-        outcome = self.outcome(code, self.comparable(step, rows))
+        outcome, text = self.outcome(code, self.comparable(step, rows)), self.db.error_text()
         if keep:
             self.statements[step.text] = statement
             statement.reset()
         else:
             statement.finalize()
-        return outcome
+        if code == OK:
+            return replace(outcome, changes=self.db.changes()) if step.text.startswith(WRITES) else outcome
+        texts = (text, self.db.error_text())
+        return replace(outcome, texts=texts, constraint=(outcome.extended_code, *texts) if code == CONSTRAINT else ())
 
     def step_cursor(self) -> Outcome:
         code = self.cursor.step()

@@ -18,10 +18,40 @@ LARGE_BYTES = 20_000_000  # enough for the node to checkpoint and shorten its -w
 SPILLED_BYTES = 200_000  # more than the page cache of SMALL_CACHE
 
 SCHEMA = (
+    "BEGIN IMMEDIATE",
     "CREATE TABLE t(id INTEGER PRIMARY KEY, v NOT NULL, pad)",
+    "CREATE TABLE stock(key TEXT UNIQUE COLLATE NOCASE, n DEFAULT 1 CHECK (n >= 0))",
+    "CREATE TABLE orders(key TEXT REFERENCES stock(key) ON DELETE CASCADE, at DEFAULT CURRENT_TIMESTAMP)",
+    "CREATE TABLE sales(key TEXT)",
+    """CREATE TRIGGER sell BEFORE INSERT ON sales BEGIN
+        SELECT RAISE(ABORT, 'sold out') FROM stock WHERE key = new.key AND n = 0;
+        UPDATE stock SET n = n - 1 WHERE key = new.key;
+    END""",
     "INSERT INTO t(v) VALUES (1), (2), (3), (4)",
+    "INSERT INTO stock(key) VALUES (1), (2), (3)",
+    "COMMIT",
 )
-CONTENT = "SELECT id, v, length(pad) FROM t UNION ALL SELECT name, 0, 0 FROM sqlite_master"
+CONTENT = ("SELECT id, v, length(pad) FROM t UNION ALL SELECT rowid, key, n FROM stock UNION ALL SELECT rowid, key, 'order' FROM orders "
+           "UNION ALL SELECT rowid, key, 'sale' FROM sales UNION ALL SELECT name, 0, 0 FROM sqlite_master")
+# What these do depends on the writes before them.
+CONTENDED = (
+    "INSERT INTO stock(key) VALUES (?1)",
+    "INSERT OR IGNORE INTO stock(key) VALUES (?1)",
+    "INSERT OR FAIL INTO stock(key) VALUES (?1)",
+    "INSERT OR FAIL INTO stock(key) VALUES (NULL), (?1)",  # commits its first row, and then reports the error
+    "INSERT OR ROLLBACK INTO stock(key) VALUES (?1)",
+    "INSERT INTO stock(key) VALUES (?1) ON CONFLICT DO NOTHING",
+    "INSERT INTO stock(key) VALUES (?1) ON CONFLICT DO UPDATE SET n = n + 1",
+    "REPLACE INTO stock(key, n) VALUES (?1, 2)",
+    "INSERT INTO stock(key) VALUES (?1) ON CONFLICT DO UPDATE SET n = n - 1",
+    "UPDATE stock SET n = n - 1 WHERE key = ?1",
+    "UPDATE stock SET n = n - 1 WHERE key = ?1 AND n > 0",
+    "UPDATE stock SET n = n + 1 WHERE key = ?1 RETURNING n",
+    "WITH gone(key) AS (SELECT ?1) DELETE FROM stock WHERE key IN (SELECT '' || key FROM gone)",
+    "DELETE FROM stock WHERE key = ?1",
+    "INSERT INTO orders(key) VALUES (?1)",
+    "INSERT INTO sales VALUES (?1)",
+)
 DATA_VERSION = "PRAGMA data_version"
 SMALL_CACHE = "PRAGMA cache_size = 10"
 
@@ -98,7 +128,13 @@ def read(rng: random.Random) -> list[Step]:
     return [run(rng.choice((CONTENT, "SELECT v FROM t WHERE id = ?1", "SELECT count(*) FROM sqlite_master")), rng.randint(1, 8))]
 
 
+def contended_write(rng: random.Random) -> list[Step]:
+    return [run(rng.choice(CONTENDED), rng.randint(3, 4))]
+
+
 def write(rng: random.Random) -> list[Step]:
+    if rng.random() < 0.5:
+        return contended_write(rng)
     sql = rng.choice((
         "INSERT INTO t(v) VALUES (?1)",
         "INSERT INTO t(v) VALUES (?1)",
@@ -221,6 +257,19 @@ def duel(rng: random.Random, holder: int, rival: int, threads: list[int]) -> lis
     return steps + by(holder, threads[holder], [*end(rng), *rng.choice((read, write))(rng)])
 
 
+def handover(rng: random.Random, first: int, second: int) -> list[Step]:
+    """The second writer gets the write lock while the commit of the first is in flight."""
+    def by(connection: int, thread: int, *steps: Step) -> list[Step]:
+        return [replace(step, connection=connection, thread=thread, wait=Wait.LONG) for step in steps]
+
+    key = rng.randint(3, 4)
+    one, other = (run(sql, key) for sql in rng.choices(CONTENDED, k=2))
+    begin, commit = by(first, first, run("BEGIN IMMEDIATE"), one), by(first, first, run("COMMIT"))
+    if rng.random() < 0.7:
+        return begin + by(second, second, other) + commit
+    return begin + by(second, second, run("BEGIN IMMEDIATE")) + commit + by(second, second, other, *end(rng))
+
+
 def generate(seed: int, length: int = 80) -> list[Step]:
     rng = random.Random(seed)
     phrases = BASICS + THEMES[seed % len(THEMES)]
@@ -237,7 +286,8 @@ def generate(seed: int, length: int = 80) -> list[Step]:
     while len(script) < length:
         resting = [number for number in range(count) if not queues[number]]
         if len(resting) >= 2 and rng.random() < (0.5 if len(resting) == count else 0.1):
-            script += duel(rng, *rng.sample(resting, 2), threads)
+            pair = rng.sample(resting, 2)
+            script += duel(rng, *pair, threads) if one_thread or rng.random() < 0.6 else handover(rng, *pair)
             continue
         if rng.random() < switch_chance:
             connection = rng.randrange(count)
