@@ -8,7 +8,9 @@ It prints a line when hql_start() has returned. Then it obeys lines on standard 
     resume      ends a proof: every application has answered
     prove S     waits up to S seconds until each client has done a new step; answers with a JSON list of those that have not
     stop S      as prove, for the end of each client
+    lose STEP   runs that method of LostCommit; answers with a line
 """
+import functools
 import json
 import os
 import sqlite3
@@ -17,6 +19,7 @@ import threading
 import time
 
 from history import Clock, Recorder
+from lost_commit import LostCommit
 from readers import Readers
 from visibility import Joined, Observer
 from workloads import Caches, Locks, Rows
@@ -40,11 +43,15 @@ class Application:
                         for thread in range(workload.THREADS)]
 
     def connect(self, uri, **options):
-        db = sqlite3.connect(uri, uri=True, isolation_level=None, **options)
+        db = sqlite3.connect(uri, uri=True, isolation_level=None, check_same_thread=False, **options)
         if uri == ":memory:":
             db.enable_load_extension(True)
             db.load_extension(self.extension)
         return db
+
+    @functools.cached_property
+    def lost_commit(self):
+        return LostCommit(self)
 
     def wait_for_clients(self, done, seconds):
         deadline = time.monotonic() + seconds
@@ -65,6 +72,7 @@ class Application:
         return self.wait_for_clients(lambda client: not client.is_alive(), seconds)
 
     def serve(self):
+        self.recorder.count(f"process with SQLite {sqlite3.sqlite_version}")
         print("started", flush=True)
         for command, *arguments in map(str.split, sys.stdin):
             if command == "go":
@@ -73,6 +81,9 @@ class Application:
             elif command == "resume":
                 for client in self.clients:
                     client.hurry(-1)
+            elif command == "lose":
+                getattr(self.lost_commit, arguments[0])()
+                print("done", flush=True)
             else:
                 print(json.dumps({"prove": self.prove, "stop": self.stop}[command](float(arguments[0]))), flush=True)
 

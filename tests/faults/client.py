@@ -34,6 +34,7 @@ class Client(threading.Thread):
 
     PAUSE_S = 0.15  # the mean time between two steps
     THREADS = 1  # in each application
+    URI = URI
 
     def __init__(self, app, thread):
         super().__init__(daemon=True, name=f"{app.name}.{type(self).__name__.lower()}{thread or ''}")
@@ -60,7 +61,7 @@ class Client(threading.Thread):
 
     def connect(self):
         self.one("SELECT hql_barrier()", on=self.plain)  # a new node has the tables after it
-        self.db = self.open(URI)
+        self.db = self.open(self.URI)
         return True
 
     def open(self, uri):
@@ -98,7 +99,9 @@ class Client(threading.Thread):
         except sqlite3.Error as error:
             code = error.sqlite_errorcode
             self.last_error = f"{self.statement}: {error} (code {code})"
-            if code in DOCUMENTED:
+            if code in DOCUMENTED and "constraint" in str(error):  # some frameworks go by the text
+                self.violation("a refusal has the text of a constraint error", self.last_error)
+            elif code in DOCUMENTED:
                 self.recorder.count(DOCUMENTED[code])
             elif code in AFTER_A_FAILED_BASE and self.app.sees_pending:
                 self.recorder.count(AFTER_A_FAILED_BASE[code])
@@ -117,13 +120,24 @@ class Client(threading.Thread):
         return rows[0][0] if rows else None
 
     @contextlib.contextmanager
-    def transaction(self, begin="BEGIN IMMEDIATE"):
+    def transaction(self, begin="BEGIN IMMEDIATE", end="COMMIT"):
         try:
             self.one(begin)
             yield
-            self.one("COMMIT")
+            if end == "COMMIT":
+                self.one(end)
         finally:
-            self.db.rollback()  # nothing after a commit
+            self.roll_back()  # nothing after a commit
+
+    def roll_back(self):
+        """With `full` it is busy if the transaction saw a commit that failed. It still ends the transaction."""
+        try:
+            self.db.rollback()
+        except sqlite3.Error as error:
+            self.recorder.count("failed ROLLBACK")
+            if not self.app.sees_pending or error.sqlite_errorcode not in NOT_APPLIED or self.db.in_transaction:
+                self.violation("a ROLLBACK failed", f"{error} (code {error.sqlite_errorcode}); in a transaction: {self.db.in_transaction}")
+            raise
 
     def word(self):
         """A value that nobody else writes, and that is no part of another one."""

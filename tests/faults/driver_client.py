@@ -1,12 +1,15 @@
 """The user and the supervisor of one program: a thread that sends it requests, records its answers, and restarts it when it ends.
 
 A program opens the path or URI in the variable DATABASE. If EXTENSION is set, it first loads that and runs the SQL in START.
+PIPELINE names the mode.
 Then both sides write JSON lines:
 
     program   {"idioms": [NAME, ...], "concurrency": N}         once; it takes N requests at a time
     client    {"idiom", "token", "work_ms", "attempts"}         after SQLITE_BUSY it runs the idiom again, `attempts` times in all
     program   {"working": TOKEN}                                it has the write lock, and now spends `work_ms` on other work
     program   {"token", "ids", "counted"}, {"token", "rows"} or {"token", "error", "code"}      as in Call (driver_rules.py)
+
+After an error the program rolls back. If that fails too, it reports the second error instead, with "in_rollback".
 """
 import contextlib
 import dataclasses
@@ -29,6 +32,7 @@ HURRY_FACTOR = 4
 WORK_MS, SLOW_WORK_MS = (0, 10), (500, 3000)  # the longest outlasts an election
 SLOW_WORK_WAIT_S = 10
 RESTART_S = 0.2
+CLAIM_LIFE_NS, CLAIM_SHARE = 500_000_000, 0.2  # that share of the requests inserts the claim of its period
 LOST_WRITE_STATUS = 74
 LOST_WRITE_EXIT, FAILED_START = "exit after a lost write", "start without a quorum"
 NO_QUORUM = re.compile(r"HQL_(NO_QUORUM|WAITING_FOR_NODES|TIMEOUT|BUSY)|database is locked")
@@ -51,6 +55,7 @@ class DriverClient(threading.Thread):
         self.idioms, self.open_calls, self.last_error = [], {}, ""
         self.worked_at, self.hurry_since = {}, -1  # by idiom, when its last successful call began; see hurry()
         self.slow_work = None  # see begin_slow_work()
+        self.rush = None  # see join_rush()
 
     def run(self):
         try:
@@ -67,7 +72,8 @@ class DriverClient(threading.Thread):
             if not self.wanted.is_set():
                 return None
             self.log_offset = os.path.getsize(self.log_path) if os.path.exists(self.log_path) else 0
-            self.app = Driver(words, self.folder, host_environment(HQL_LOG_LEVEL="info", **variables), self.log_path)
+            environment = host_environment(HQL_LOG_LEVEL="info", PIPELINE=self.nodes.pipeline, **variables)
+            self.app = Driver(words, self.folder, environment, self.log_path)
             self.app.killed = self.app.ready = False
             return self.app
 
@@ -77,7 +83,10 @@ class DriverClient(threading.Thread):
             self.idioms = sorted(set(greeting["idioms"]) - set(self.program.needs_open if self.way == ROLLED_BACK else ()))
             app.ready = True
             while self.pause(greeting["concurrency"]):
-                self.exchange(app, [self.next_request() for _ in range(greeting["concurrency"])])
+                if self.rush:
+                    self.take_part(app, greeting["concurrency"])
+                else:
+                    self.exchange(app, [self.next_request() for _ in range(greeting["concurrency"])])
         except Ended:
             self.judge_exit(app)
             with self.nodes.lock:
@@ -124,7 +133,22 @@ class DriverClient(threading.Thread):
         if self.slow_work and self.slow_work.token is None:
             self.slow_work.token = token
             idioms, work_ms = [self.slow_work.idiom], SLOW_WORK_MS
+        elif not self.unproven() and self.rng.random() < CLAIM_SHARE:
+            idioms, token = ["insert"], f"{self.nodes.clock.now() // CLAIM_LIFE_NS}/{token}"
         return {"idiom": self.rng.choice(idioms), "token": token, "work_ms": self.rng.randint(*work_ms), "attempts": self.rng.choice((1, 3))}
+
+    def take_part(self, app, concurrency):
+        rush = self.rush
+        try:
+            rush.waiting.add(self)
+            rush.begun.wait()
+            if self.node is rush.node:
+                tokens = [f"{rush.claim}/{self.name}.{next(self.numbers)}" for _ in range(concurrency)]
+                self.exchange(app, [{"idiom": "insert", "token": token, "work_ms": 0, "attempts": 1} for token in tokens])
+            else:
+                rush.ended.wait()
+        finally:
+            self.rush = None
 
     def exchange(self, app, requests):
         began = self.nodes.clock.now()
@@ -169,6 +193,10 @@ class DriverClient(threading.Thread):
         self.woken.set()
         return slow.heard.wait(SLOW_WORK_WAIT_S) and slow.has_begun
 
+    def join_rush(self, rush):
+        self.rush = rush
+        self.woken.set()
+
     def stop(self):
         self.stopping = True
         self.woken.set()
@@ -176,6 +204,17 @@ class DriverClient(threading.Thread):
 
     def describe(self):
         return f"{self.name}, in {list(self.open_calls.values())}, still to prove {self.unproven()}; its last error: {self.last_error or 'none'}"
+
+
+@dataclasses.dataclass
+class Rush:
+    """All programs rest. Then those of one node insert the same claim at once."""
+
+    node: object
+    claim: str
+    waiting: set = dataclasses.field(default_factory=set)
+    begun: threading.Event = dataclasses.field(default_factory=threading.Event)
+    ended: threading.Event = dataclasses.field(default_factory=threading.Event)
 
 
 @dataclasses.dataclass

@@ -10,15 +10,15 @@ import random
 import signal
 import threading
 
-from driver_client import DriverClient
-from drivers import LAUNCHER
+from driver_client import DriverClient, Rush
+from drivers import DATABASE, LAUNCHER
 from harness import PATIENCE, read_proc, wait_until
 from nemesis import KINDS, Nemesis
 from nodes import Node, Nodes, descendants, send_signal, thread_states
 
 SLOW_IDIOMS = ("returning", "commit_again", "release_again", "transaction", "savepoints", "increment")
 # These are the likeliest to fail the commit of an open transaction.
-FAIL_COMMITS = (*4 * ["kill_owner"], *3 * ["partition_leader"], "pause_leader", "kill_leader")
+FAIL_COMMITS = (*4 * ["kill_owner"], *3 * ["partition_leader"], "pause_leader", "kill_leader", "lose_quorum")
 
 
 class DriverNode(Node):
@@ -77,8 +77,8 @@ class DriverNodes(Nodes):
     NODE = DriverNode
     ENDINGS = (signal.SIGKILL, signal.SIGTERM)  # of the children of a launcher that was killed
 
-    def __init__(self, workspace, programs, seed, clock, report):
-        super().__init__(workspace, 3, "safe", seed, clock, report)
+    def __init__(self, workspace, programs, pipeline, seed, clock, report):
+        super().__init__(workspace, 3, pipeline, seed, clock, report)
         self.rng = random.Random(f"{seed} nodes")
         self.lock = threading.RLock()  # held while a process is started or killed
         self.calls, self.acknowledged_id = [], 0
@@ -96,6 +96,24 @@ class DriverNodes(Nodes):
     def orphans(self):
         with self.lock:
             return super().orphans()
+
+    @contextlib.contextmanager
+    def lost_commit(self, node, rng, lose_quorum, overtake):
+        """The partition lasts until all programs have answered. So their claim never commits, and every UNIQUE error about it is false."""
+        rush, write = Rush(node, f"lost-{self.clock.now()}"), "UPDATE counter SET touched = random()"
+        for client in self.clients:
+            client.join_rush(rush)
+        try:
+            wait_until(lambda: len(rush.waiting) == len(self.clients), "all programs to rest", 2 * PATIENCE)
+            node.server.execute(write, DATABASE, check=False)  # fetches the write lease
+            lose_quorum()
+            rush.begun.set()
+            overtake(write, DATABASE)
+            wait_until(lambda: not any(client.rush for client in node.clients), "the answers of the minority", 2 * PATIENCE)
+        finally:
+            rush.begun.set()
+            rush.ended.set()
+        yield
 
     def late_clients(self, command):
         """With "prove" it waits until each idiom of each program has worked again. With "stop" it waits for the last answers."""
@@ -125,14 +143,18 @@ class AimingNemesis(Nemesis):
         self.idioms = collections.defaultdict(lambda: itertools.cycle(SLOW_IDIOMS))  # each kind of fault meets them in turn
 
     def round(self, kinds, seconds):
-        idiom = next(self.idioms[kinds[0]])
+        if kinds[0] != "lose_quorum":  # it has a load of its own
+            self.aim(kinds[0])
+        super().round(kinds, seconds)
+
+    def aim(self, kind):
+        idiom = next(self.idioms[kind])
         able = [client for client in self.nodes.clients if idiom in client.idioms]
         if idiom == "returning":
             able = [client for client in able if client.program.commits_in_reset]
-        client = self.rng.choice([client for client in able if self.is_exposed(client, kinds[0])] or able)
+        client = self.rng.choice([client for client in able if self.is_exposed(client, kind)] or able)
         self.target = client.node
         self.report.counts["fault in an open transaction"] += client.begin_slow_work(idiom)
-        super().round(kinds, seconds)
 
     def is_exposed(self, client, kind):
         """Its program survives the fault, but its node fails."""

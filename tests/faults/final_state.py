@@ -7,6 +7,8 @@ from harness import PATIENCE, Server, read_plain, wait_until
 ROWS = """SELECT json_object(
     'list', (SELECT json_group_object(key, words) FROM lists),
     'insert', (SELECT json_group_object(key, n) FROM (SELECT key, count(*) AS n FROM inserts GROUP BY key)),
+    'increments', (SELECT json_group_object(word, n) FROM (SELECT * FROM increments ORDER BY rowid)),
+    'tally', (SELECT n FROM tally),
     'total', (SELECT n FROM total))"""
 SHARED = """SELECT json_object(
     'cache', (SELECT json_group_object(key, hql_cache_get('c', key)) FROM hql_cache_keys('c')),
@@ -28,12 +30,12 @@ def state_of(server, report):
 def compare(kind, name, state, expected, report):
     for part, values in state.items():
         if values != expected[part]:
-            keys = [key for key in values | expected[part] if values.get(key) != expected[part].get(key)] if part != "total" else values
+            keys = [key for key in values | expected[part] if values.get(key) != expected[part].get(key)] if isinstance(values, dict) else values
             report.violation(kind, f"{name} differs from node 1 in {part}: {keys}")
 
 
 def agreed_state(nodes):
-    """{model: {key: value}} and the number of joined transactions."""
+    """{model: {key: value}} with the increments, their counter, and the number of joined transactions."""
     report = nodes.report
     first, *others = (state_of(node.server, report) for node in nodes.all)
     for node, state in zip(nodes.all[1:], others, strict=True):

@@ -16,8 +16,8 @@ from nodes import DELAY_S, send_signal, thread_states
 # These wait for no leader, so they can happen during another fault.
 OVERLAPPING = ("kill_attached", "kill_owner", "kill_node", "pause_attached", "pause_owner", "pause_node", "cut_node", "stall_node", "cut_one_link")
 KINDS = (*OVERLAPPING, "kill_leader", "kill_cluster", "pause_leader", "partition_leader", "slow_links", "wipe", "fall_behind",
-         "transfer_leader", "demote", "replace_member")
-USE_LINKS = ("cut_node", "stall_node", "cut_one_link", "partition_leader", "fall_behind")
+         "transfer_leader", "demote", "replace_member", "lose_quorum")
+USE_LINKS = ("cut_node", "stall_node", "cut_one_link", "partition_leader", "fall_behind", "lose_quorum")
 TO_WIPED, TO_RUNNING = "snapshot transfer to a wiped node", "snapshot transfer to a running node"
 EFFECTS = {"wipe": TO_WIPED, "fall_behind": TO_RUNNING}  # what must be seen at least once
 
@@ -39,7 +39,7 @@ class Fault:
 
 
 class Nemesis:
-    RANDOM_KINDS = KINDS
+    RANDOM_KINDS = (*KINDS, *3 * ["lose_quorum"])
 
     def __init__(self, nodes, follower, rng):
         self.nodes, self.rng, self.links, self.clock, self.report = nodes, rng, nodes.links, nodes.clock, nodes.report
@@ -188,14 +188,29 @@ class Nemesis:
         yield
         self.links.heal()
 
+    def largest_minority(self):
+        """The leader comes first."""
+        return [self.hit(self.nodes.leader()), *(self.victim() for _ in range(len(self.nodes.all) // 2 - 1))]
+
     def partition_leader(self):
-        """The leader is in the largest minority."""
-        minority = [self.hit(self.nodes.leader())]
-        minority += [self.victim() for _ in range(len(self.nodes.all) // 2 - 1)]
+        minority = self.largest_minority()
         self.separate(self.rng.choice((self.links.cut, self.links.stall)), *minority)
         self.elect_without(*minority)
         yield
         self.links.heal()
+
+    def lose_quorum(self):
+        """The leader has not noticed that it is in a minority. It proposes a commit, and statements run behind that commit."""
+        self.nodes.wait_redundant()
+        minority = self.largest_minority()
+
+        def overtake(sql, database):
+            """Without this write, the old leader would propose its commit again."""
+            self.elect_without(*minority)
+            self.order(self.others(*minority)[0], sql, "--db", database)
+        with self.nodes.lost_commit(minority[0], self.rng, lambda: self.separate(self.links.stall, *minority), overtake):
+            yield
+            self.links.heal()
 
     def slow_links(self):
         self.links.delay_s = self.rng.uniform(0.005, 0.1)

@@ -16,6 +16,7 @@ import signal
 from harness import EXTENSION, PATIENCE, Cluster, host_environment, read_proc, wait_until
 from harness.hosts import Driver
 from harness.links import Links
+from lost_commit import DATABASE as LOST_DATABASE
 
 APPLICATION = os.path.join(os.path.dirname(os.path.abspath(__file__)), "application.py")
 APPLICATIONS_PER_NODE = 2
@@ -53,7 +54,8 @@ class Node:
         while len(self.apps) < APPLICATIONS_PER_NODE:
             nodes, name = self.nodes, f"n{self.id}p{next(self.lives)}"
             words = ["/usr/bin/python3", "-B", APPLICATION, EXTENSION, self.server.config, self.id, name, nodes.seed, nodes.clock.start]
-            app = Driver([str(word) for word in words], nodes.folder, host_environment(HQL_LOG_LEVEL="info"), self.server.log_path)
+            environment = host_environment(HQL_LOG_LEVEL="info", **next(nodes.sqlites))
+            app = Driver([str(word) for word in words], nodes.folder, environment, self.server.log_path)
             app.name = name
             self.apps.append(app)
             app.line()
@@ -115,10 +117,12 @@ class Nodes:
     NODE = Node
     ENDINGS = ()  # signals that may end an orphan without being a crash
 
-    def __init__(self, workspace, count, pipeline, seed, clock, report):
+    def __init__(self, workspace, count, pipeline, seed, clock, report, sqlites=({},)):
+        """`sqlites` has the variables that select each SQLite library. The applications take them in turn."""
         if ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) != 0:
             raise OSError("prctl(PR_SET_CHILD_SUBREAPER) failed")
         self.folder, self.seed, self.clock, self.report = workspace.path, seed, clock, report
+        self.pipeline, self.sqlites = pipeline, itertools.cycle(sqlites)
         self.backup_dir = os.path.join(self.folder, "backup")
         self.cluster = Cluster(workspace, count, f'pipeline = "{pipeline}"\nbackup_continuous = true\nbackup_dir = "{self.backup_dir}"\n',
                                default_limits=True)
@@ -162,6 +166,21 @@ class Nodes:
         for app in self.apps():
             app.send("resume")
         return {node: clients for node, clients in late.items() if clients}
+
+    @contextlib.contextmanager
+    def lost_commit(self, node, rng, lose_quorum, overtake):
+        """The load of the fault `lose_quorum`, on `node`. It calls lose_quorum(), and then overtake(SQL, database). The block heals the links."""
+        app = rng.choice(node.apps)
+
+        def order(step):
+            app.send(f"lose {step}")
+            app.line()
+        order("prepare")
+        lose_quorum()
+        order("start")
+        overtake("UPDATE padding SET text = random()", LOST_DATABASE)
+        yield
+        order("finish")
 
     def leader(self, among=None):
         def find():

@@ -4,20 +4,19 @@ Lists only grow, so the final list of a key has all its committed words, in orde
 
     read WORDS      the list was WORDS
     longer WORDS    the list had more than WORDS; this is what a constraint error or a statement without a match says
+
+With pipeline = "full", a client records the sightings of an explicit transaction only once its COMMIT or ROLLBACK has succeeded.
 """
 import re
 
-IGNORED, NO_MATCH, EMPTY_COMMIT = "ignored INSERT", "UPDATE without a match", "empty commit"
-UNIQUE_ERROR, ROLLED_BACK = "UNIQUE error", "read before ROLLBACK"
-UNCOMMITTED = (UNIQUE_ERROR, ROLLED_BACK)  # with pipeline = "full" these promise nothing
 WORD = re.compile("<.*?>")
 
 
-def false_sightings(ops, lists, pipeline):
+def false_sightings(ops, lists):
     """Yields a text for each. `lists` is the final state."""
     calls = {op.arg: op.call for op in ops if op.f == "append"}
     for op in ops:
-        if op.model != "sighting" or (pipeline == "full" and op.how in UNCOMMITTED):
+        if op.model != "sighting":
             continue
         final, seen = WORD.findall(lists.get(op.key, "")), WORD.findall(op.arg)
         needed = len(seen) + (op.f == "longer")

@@ -120,6 +120,20 @@ def stale_current_reads(ops):
     return spoiled
 
 
+def sightings_of_lost_writes(ops, lists):
+    """{how: a real sighting of that kind, moved to a write that never committed}"""
+    lost = next((op for op in ops if op.f == "append" and op.key not in lists), None)
+    sightings = {op.how: op for op in ops if op.model == "sighting" and lost}
+    return {how: [lost, dataclasses.replace(op, key=lost.key, arg=lost.arg if op.f == "read" else "")] for how, op in sightings.items()}
+
+
+def spoiled_increments(state):
+    """{anomaly: state} for increments.py."""
+    def with_step(step):
+        return {"increments": state["increments"] | {"<spoiled>": state["tally"] + step}, "tally": state["tally"] + step}
+    return {"lost update": with_step(0), "doubled update": with_step(2), "counter without its last update": state | {"tally": state["tally"] - 1}}
+
+
 def spoiled_changes(commits):
     """{anomaly: commits} for the check of /changes."""
     at = len(commits) // 2

@@ -5,6 +5,7 @@ import driver_rules as rules
 from driver_rules import Call, Row
 
 BUSY = {"error": "database is locked", "code": 5}
+UNIQUE = {"error": "UNIQUE constraint failed: index 'claims'", "code": 2067}
 UNKNOWN_OUTCOME = {"error": "disk I/O error", "code": 19466}
 
 
@@ -28,8 +29,8 @@ class Rules(unittest.TestCase):
         for part in parts:
             self.rows.append(Row(len(self.rows) + 1, token, part, None))
 
-    def assert_finds(self, *kinds):
-        self.assertEqual([kind for kind, _ in rules.violations(self.calls.values(), self.rows, self.counter)], list(kinds))
+    def assert_finds(self, *kinds, pipeline="safe"):
+        self.assertEqual([kind for kind, _ in rules.violations(self.calls.values(), self.rows, self.counter, pipeline)], list(kinds))
 
     def test_History_ThatIsLegal_IsAccepted(self):
         self.assert_finds()
@@ -104,6 +105,35 @@ class Rules(unittest.TestCase):
         for rows in ([[1, "one", 1]], []):
             self.calls["read"].rows = rows
             self.assert_finds(rules.STALE_READ)
+
+    def conflict_with(self, rival):
+        self.calls |= {"rival": rival, "loser": Call("claim/loser", "insert", at_s=5, took_s=1, **UNIQUE)}
+
+    def test_Conflict_WithACommittedRow_IsAccepted(self):
+        self.conflict_with(Call("claim/rival", "insert", at_s=5.5, **UNKNOWN_OUTCOME))
+        self.store("claim/rival", 1)
+        self.assert_finds()
+
+    def test_Conflict_WithARowThatNeverCommits_IsRejected(self):
+        self.conflict_with(Call("claim/rival", "insert", at_s=4, **UNKNOWN_OUTCOME))
+        self.assert_finds(rules.FALSE_CONFLICT, pipeline="full")
+
+    def test_Conflict_ThatOnlyALaterWriteExplains_IsRejected(self):
+        self.conflict_with(Call("claim/rival", "insert", at_s=7, ids=[7]))
+        self.store("claim/rival", 1)
+        self.assert_finds(rules.FALSE_CONFLICT)
+
+    def test_Error_WithTheTextOfAnotherCode_IsRejected(self):
+        for mixed in (BUSY | {"code": UNIQUE["code"]}, UNIQUE | {"code": BUSY["code"]}):
+            self.calls["busy"] = Call("claim/busy", "insert", **mixed)
+            self.assert_finds(rules.MIXED_ERROR)
+
+    def test_Rollback_ThatFails_IsAcceptedOnlyIfBusyWithFull(self):
+        self.calls["busy"].in_rollback = True
+        self.assert_finds(pipeline="full")
+        self.assert_finds(rules.FAILED_ROLLBACK)
+        self.calls["busy"].code = rules.LOST_WRITE
+        self.assert_finds(rules.FAILED_ROLLBACK, pipeline="full")
 
     def test_Error_ThatIsNeitherBusyNorUnknown_IsRejected(self):
         self.calls["busy"].code = 11

@@ -1,6 +1,6 @@
 """The fault test with real drivers in their usual idioms (docs/internals/testing.md, "Drivers under faults").
 
-    [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] scripts/pytest -s tests/faults/test_drivers.py
+    [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] scripts/pytest -s tests/faults/test_drivers.py
 
 Each scene has its kinds of faults once, and then random ones until HQL_FAULTS_SECONDS are over.
 """
@@ -22,6 +22,7 @@ from harness import new_seed, read_plain, scenes  # noqa: E402
 from nemesis import KINDS  # noqa: E402
 
 SECONDS = float(os.environ.get("HQL_FAULTS_SECONDS", 0))
+PIPELINE = os.environ.get("HQL_PIPELINE", "safe")
 CALLS_MIN = 3  # successful ones of each idiom in each program. The proof after each fault makes one.
 
 
@@ -65,13 +66,15 @@ def check_progress(nodes):
         if rare := [idiom for idiom in client.idioms or ["any"] if worked[client.name, idiom] < CALLS_MIN]:
             nodes.report.violation("too little happened", f"{client.name}: fewer than {CALLS_MIN} successful calls of {rare}")
     nodes.report.counts.update(f"outcome {call.outcome}" for call in nodes.calls)
-    nodes.report.require({"fault in an open transaction": 1})
+    nodes.report.counts["UNIQUE error"] = sum(call.has_conflict for call in nodes.calls)
+    nodes.report.counts["failed ROLLBACK"] = sum(call.in_rollback for call in nodes.calls)
+    nodes.report.require({"fault in an open transaction": 1} | ({"UNIQUE error": 1} if SECONDS else {}))
 
 
 def run(workspace, programs, kinds):
     seed, report = new_seed(), Report(workspace.path)
-    print(f"HQL_SEED={seed}, files in {workspace.path}", flush=True)
-    with DriverNodes(workspace, programs, seed, Clock(), report) as nodes:
+    print(f"HQL_SEED={seed} HQL_PIPELINE={PIPELINE}, files in {workspace.path}", flush=True)
+    with DriverNodes(workspace, programs, PIPELINE, seed, Clock(), report) as nodes:
         create_tables(nodes)
         for node in nodes.all:
             print(f"node {node.id}:", *(client.name for client in node.clients), flush=True)
@@ -81,7 +84,7 @@ def run(workspace, programs, kinds):
         for clients in nodes.late_clients("stop").values():
             report.violation("a call did not return", "; ".join(clients))
         with report.part("the check"):
-            for kind, text in violations(nodes.calls, *final_state(nodes)):
+            for kind, text in violations(nodes.calls, *final_state(nodes), PIPELINE):
                 report.violation(kind, text)
     with open(os.path.join(workspace.path, "calls.jsonl"), "w", encoding="utf-8") as file:
         file.writelines(json.dumps(dataclasses.asdict(call)) + "\n" for call in nodes.calls)

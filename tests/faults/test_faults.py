@@ -4,6 +4,7 @@
 
 Without HQL_FAULTS_SECONDS the two scenes share one round of all kinds of faults. With it, each scene has all kinds, and then random ones
 until half of that time is over. Without HQL_PIPELINE three nodes run with `safe`, and five with `full`.
+The application processes take the system's, the oldest and the newest SQLite in turn.
 FAULTS_READ_LEVEL=local gives the readers of `current` that level instead; the run must then fail with stale reads.
 """
 import contextlib
@@ -12,24 +13,28 @@ import random
 import sys
 
 import history
+import lost_commit
 import spoil
 from application import WORKLOADS
 from follower import Follower, mistakes
 from freshness import KEYS, STALE, wrong_reads
+from increments import wrong_increments
 from readers import LEASE_HELD, LEASE_IDLE, Readers
 from report import Report
 from sightings import false_sightings
 from workloads import SCHEMA
+from writers import Writers
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from final_state import agreed_state, check_backup  # noqa: E402
+from final_state import agreed_state, check_backup, rows_of  # noqa: E402
 from harness import new_seed, scenes, wait_until  # noqa: E402
+from harness.other_sqlite import library  # noqa: E402
 from nemesis import EFFECTS, KINDS, Nemesis  # noqa: E402
 from nodes import Nodes  # noqa: E402
 from porcupine import Porcupine  # noqa: E402
 
 SECONDS = float(os.environ.get("HQL_FAULTS_SECONDS", 0)) / 2
-OF_BOTH = ("kill_owner", "partition_leader")
+OF_BOTH = ("kill_owner", "partition_leader", "lose_quorum")
 OF_FIVE = ("kill_node", "cut_one_link", "stall_node", "pause_attached", "pause_leader", "wipe", "demote", "transfer_leader")
 OF_THREE = tuple(kind for kind in KINDS if kind not in OF_BOTH + OF_FIVE)
 GROUPED = "entry with several plain transactions"
@@ -38,7 +43,7 @@ CURRENT_READS_MIN = 20  # of each kind
 
 
 def by_writers(change):
-    """Each transaction of the workload Writers changes one row."""
+    """Each transaction of the workload Writers changes at most one row of these tables."""
     table, _, after = change
     return table == "inserts" or (after or {}).get("key", "").startswith("beat-")
 
@@ -83,6 +88,32 @@ def check_current_reads(ops, state, report):
     report.require(dict.fromkeys(Readers.COUNTED, CURRENT_READS_MIN) | {LEASE_HELD: 1, LEASE_IDLE: 1})
 
 
+def check_sightings(ops, lists, report):
+    for text in false_sightings(ops, lists):
+        report.violation("saw what never committed", text)
+    spoiled = spoil.sightings_of_lost_writes(ops, lists)
+    for how in Writers.SIGHTINGS:
+        if how not in spoiled:
+            report.violation("too little happened", f"no {how}, or no write that never committed")
+        elif not any(false_sightings(spoiled[how], lists)):
+            report.violation("a spoiled history was accepted", f"a false {how}")
+    report.require({lost_commit.LOST: 1} | ({lost_commit.REFUSED: 1} if SECONDS else {}))  # on a slow machine, the calls of one round may all be late
+
+
+def check_increments(state, report):
+    for text in wrong_increments(state):
+        report.violation("an increment was lost or doubled", text)
+    for anomaly, spoiled in spoil.spoiled_increments(state).items():
+        if not any(wrong_increments(spoiled)):
+            report.violation("a spoiled history was accepted", f"a {anomaly}")
+
+
+def final_values(state, lost_state):
+    """{model: {key: value}} of both databases, whose keys differ."""
+    return {model: {key: value for key, value in (state[model] | lost_state.get(model, {})).items() if key != "total"}
+            for model in ("list", "insert", "cache", "counter", "topic")}
+
+
 def has_enough_operations(folder):
     so_far = Report(folder)
     history.load(folder, so_far)
@@ -96,6 +127,7 @@ def start(nodes, rng):
     nodes.wait_redundant()
     for statement in SCHEMA:
         nodes.all[0].ask(statement)
+        nodes.all[0].ask(statement, "--db", lost_commit.DATABASE)
     for node in nodes.all:
         node.ask("SELECT hql_barrier()")
     follower = Follower(nodes, random.Random(rng.random()))
@@ -109,8 +141,9 @@ def run(workspace, count, pipeline, kinds):
     seed, pipeline = new_seed(), os.environ.get("HQL_PIPELINE", pipeline)
     print(f"{count} nodes, HQL_SEED={seed} HQL_PIPELINE={pipeline}, files in {workspace.path}", flush=True)
     porcupine, report, clock, rng = Porcupine(workspace.path), Report(workspace.path), history.Clock(), random.Random(f"{seed} {count}")
-    state = None
-    with Nodes(workspace, count, pipeline, seed, clock, report) as nodes:
+    state = lost_state = None
+    sqlites = rng.sample([{}, *({"LD_LIBRARY_PATH": library(which)} for which in ("oldest", "newest"))], 3)
+    with Nodes(workspace, count, pipeline, seed, clock, report, sqlites) as nodes:
         follower = start(nodes, rng)
         nemesis = Nemesis(nodes, follower, rng)
         with report.part("the run"):
@@ -121,7 +154,7 @@ def run(workspace, count, pipeline, kinds):
                 report.violation("a call did not return", "; ".join(clients))
             print(f"{clock.now() / 1e9:8.1f} s  checking", flush=True)
             nodes.all[0].ask("INSERT INTO lists VALUES ('last', '')")  # /changes tells of this commit at once
-            state = agreed_state(nodes)
+            state, lost_state = agreed_state(nodes), rows_of(nodes.all[0].server.file(lost_commit.DATABASE), report)
         if state:
             with report.part("the check of /changes"):
                 check_changes(follower, nodes, state)
@@ -132,12 +165,13 @@ def run(workspace, count, pipeline, kinds):
                 print(f"status of node {node.id}: {node.status()}")
         follower.stopping.set()
     ops = history.load(workspace.path, report)
-    final = state and {model: {key: value for key, value in state[model].items() if key != "total"} for model in state if model != "total"}
+    final = state and final_values(state, lost_state)
     legal = porcupine.check(history.by_key(ops, final, clock.now(), nemesis.faults), report)
     if not state:
         report.conclude(seed)
-    for text in false_sightings(ops, state["list"], pipeline):
-        report.violation("saw what never committed", text)
+    check_sightings(ops, final["list"], report)
+    check_increments(state, report)
+    check_increments(lost_state, report)
     check_current_reads(ops, state, report)
     check_canaries(porcupine, legal, report)
     report.require(OPERATIONS_MIN)

@@ -10,6 +10,23 @@ SCHEMA = (
     "CREATE TABLE total(n INTEGER NOT NULL)",
     "INSERT INTO total VALUES (0)",
     "CREATE TABLE padding AS SELECT '' AS text",
+    # The rest is for writers.py.
+    "CREATE TABLE claims(key TEXT REFERENCES lists, word TEXT, at DEFAULT CURRENT_TIMESTAMP)",
+    "CREATE INDEX claims_by_key ON claims(key)",
+    """CREATE TRIGGER claim BEFORE INSERT ON claims BEGIN
+        SELECT RAISE(ABORT, 'constraint of a trigger') FROM lists WHERE key = new.key;
+        INSERT INTO lists VALUES (new.key, new.word);
+    END""",
+    "CREATE TABLE tally(id INTEGER PRIMARY KEY, n INTEGER NOT NULL, word TEXT)",
+    "INSERT INTO tally VALUES (1, 0, '')",
+    "CREATE TABLE increments(word TEXT, n INTEGER)",
+    """CREATE TRIGGER increment AFTER UPDATE ON tally BEGIN
+        INSERT INTO increments VALUES (new.word, new.n);
+        INSERT INTO inserts VALUES (new.word);
+    END""",
+    "CREATE TABLE scratch(id INTEGER PRIMARY KEY CHECK (id = 1), word TEXT, parent REFERENCES tally)",
+    "INSERT INTO scratch VALUES (1, '', 1)",
+    "CREATE TRIGGER refill AFTER DELETE ON scratch BEGIN INSERT INTO scratch VALUES (1, random(), 1); END",
 )
 READ = "SELECT ifnull((SELECT words FROM lists WHERE key = ?1), '') AS words"
 WRITE = "INSERT INTO lists VALUES (?1, ?2) ON CONFLICT DO UPDATE SET words = ?2"

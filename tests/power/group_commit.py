@@ -10,10 +10,12 @@ FAULTS = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "faults"
 sys.path.append(FAULTS)
 import history  # noqa: E402
 from final_state import rows_of  # noqa: E402
+from increments import wrong_increments  # noqa: E402
 from porcupine import Porcupine  # noqa: E402
 from report import Report  # noqa: E402
 from sightings import false_sightings  # noqa: E402
 from workloads import SCHEMA  # noqa: E402
+from writers import PLAIN_INSERT  # noqa: E402
 
 
 class Applications:
@@ -55,7 +57,7 @@ class Applications:
             app.process.kill()
         return lambda: [app.process.communicate() for app in killed]
 
-    def check(self, pipeline):
+    def check(self):
         """While nobody writes."""
         for server in self.cluster.servers:
             server.execute("SELECT hql_barrier()")
@@ -64,7 +66,9 @@ class Applications:
             self.report.violation("nodes differ", "in their rows")
         ops = history.load(self.cluster.dir, self.report)
         self.porcupine.check(history.by_key(ops, {model: first[model] for model in ("list", "insert")}, self.clock.now(), []), self.report)
-        for text in false_sightings(ops, first["list"], pipeline):
+        for text in false_sightings(ops, first["list"]):
             self.report.violation("saw what never committed", text)
-        self.report.require({"blind INSERT": 1, "linearizable operations": 1})
+        for text in wrong_increments(first):
+            self.report.violation("an increment was lost or doubled", text)
+        self.report.require({PLAIN_INSERT: 1, "linearizable operations": 1})
         self.report.conclude(self.seed)

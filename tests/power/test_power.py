@@ -359,7 +359,7 @@ def group_commit(workspace, pipeline):
             for disk in disks:
                 disk.cut()
             print(f"cut {cut + 1}: {power_off()}", flush=True)
-        apps.check(pipeline)
+        apps.check()
     finally:
         power_off()
 

@@ -27,9 +27,11 @@ def work(request):
 
 
 def first_error(error):
-    """When a rollback fails too, Python raises that error. The first one is its context. SQLAlchemy wraps the driver's error likewise."""
+    """When a rollback fails too, Python raises that error. The first one is its context. SQLAlchemy wraps the driver's error likewise.
+    A constraint error counts only if the rollback has succeeded."""
     earlier = error.__context__ and first_error(error.__context__)
-    return earlier or (error if hasattr(error, "sqlite_errorcode") else None)
+    own = error if hasattr(error, "sqlite_errorcode") else None
+    return (own or earlier) if isinstance(earlier, sqlite3.IntegrityError) else (earlier or own)
 
 
 def is_busy(error):
@@ -43,7 +45,10 @@ def answer(idiom, request, clean_up):
         except Exception as error:
             if (first := first_error(error)) is None:
                 raise
-            clean_up(error)
+            try:
+                clean_up(error)
+            except sqlite3.Error as second:
+                return {"error": str(second), "code": second.sqlite_errorcode, "in_rollback": True}
             if not (attempts_left and is_busy(error)):
                 return {"error": str(first), "code": first.sqlite_errorcode}
 

@@ -18,6 +18,7 @@ const INSERT = 'INSERT INTO entries (token, part, counted) VALUES (?, ?, ?)';
 const NEWEST = 'SELECT id, token, part FROM entries ORDER BY id DESC LIMIT 4';
 const BUSY = 5;
 const IOERR = 10;
+const CONSTRAINT = 19;
 
 const say = (message) => writeSync(1, JSON.stringify(message) + '\n');
 const sleep = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
@@ -37,6 +38,7 @@ function codeOf(error) {
   const name = String(error.code);
   if (name.startsWith('SQLITE_BUSY')) return BUSY;
   if (name.startsWith('SQLITE_IOERR')) return IOERR;
+  if (name.startsWith('SQLITE_CONSTRAINT')) return CONSTRAINT;
   return Number(name.match(/^UNKNOWN_SQLITE_ERROR_(\d+)$/)?.[1] ?? 0);
 }
 const isBusy = (error) => (codeOf(error) & 0xff) === BUSY;
@@ -123,7 +125,11 @@ function answer(request) {
     try {
       return idioms[request.idiom](request);
     } catch (error) {
-      rollBack();
+      try {
+        rollBack();
+      } catch (second) {
+        return { error: second.message, code: codeOf(second), in_rollback: true };
+      }
       if (attempt === request.attempts || !isBusy(error)) return { error: error.message, code: codeOf(error) };
     }
   }

@@ -127,7 +127,12 @@ function answer(PDO $db, callable $idiom, object $request): array
         try {
             return $idiom($request);
         } catch (PDOException $error) {
-            rollBack($db);
+            try {
+                rollBack($db);
+            } catch (PDOException $second) {
+                rollBack($db); // the transaction has ended, but PDO's flag is still set
+                return ['error' => $second->getMessage(), 'code' => codeOf($second), 'in_rollback' => true];
+            }
             if ($attempt === $request->attempts || codeOf($error) !== BUSY) {
                 return ['error' => $error->getMessage(), 'code' => codeOf($error)];
             }

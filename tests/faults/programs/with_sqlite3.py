@@ -4,6 +4,7 @@
     with_sqlite3.py manual      isolation_level=None: the program sends BEGIN
     with_sqlite3.py pep249      autocommit=False, from Python 3.12: a transaction is always open
 """
+import os
 import sqlite3
 import sys
 import time
@@ -29,6 +30,16 @@ def add_two(request):
 def begin():
     if MODE == "manual":
         db.execute("BEGIN")
+
+
+def roll_back():
+    """With pipeline=full a busy ROLLBACK has ended the transaction. With autocommit=False the module then begins no new one."""
+    try:
+        db.rollback()
+    except sqlite3.OperationalError as error:
+        if MODE == "pep249" and error.sqlite_errorcode & 0xFF == sqlite3.SQLITE_BUSY:
+            db.execute("BEGIN")
+        raise
 
 
 def repeat_while_busy(commit):
@@ -105,17 +116,18 @@ def read_and_roll_back(_):
     if MODE != "pep249":
         db.execute("BEGIN IMMEDIATE")
     rows = db.execute(NEWEST).fetchall()
-    db.rollback()
+    roll_back()
     return {"rows": rows}
 
 
-def roll_back(error):
-    """After an I/O error SQLite has rolled back by itself. With autocommit=False the module does not notice, and begins no new transaction."""
-    if MODE == "pep249" and not db.in_transaction and not is_busy(error):
+def clean_up(error):
+    """After an I/O error SQLite has rolled back by itself. With autocommit=False the module does not notice, and begins no new transaction.
+    The same holds after the busy ROLLBACK of a `with` block."""
+    if MODE == "pep249" and not db.in_transaction and (not is_busy(error) or os.environ["PIPELINE"] == "full"):
         db.execute("BEGIN")
     else:
-        db.rollback()
+        roll_back()
 
 
 serve([insert, returning, transaction, commit_again, savepoints, increment, read, read_and_roll_back, *([] if MODE == "pep249" else [release_again])],
-      clean_up=roll_back)
+      clean_up=clean_up)

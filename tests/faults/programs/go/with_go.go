@@ -182,7 +182,11 @@ var idioms = map[string]func(request) (message, error){
 			return nil, err
 		}
 		defer tx.Rollback()
-		return newest(tx)
+		result, err := newest(tx)
+		if err != nil {
+			return nil, err
+		}
+		return result, tx.Rollback() // with pipeline=full, the rows count only if it succeeds
 	},
 }
 
