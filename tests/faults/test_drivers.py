@@ -2,7 +2,7 @@
 
     [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] scripts/pytest -s tests/faults/test_drivers.py
 
-Each scene has its kinds of faults once, and then random ones until HQL_FAULTS_SECONDS are over.
+Each scene has its kinds of faults once, and then random ones until HQL_FAULTS_SECONDS are over. HQL_FAULTS_KINDS replaces its kinds.
 """
 import collections
 import dataclasses
@@ -80,7 +80,7 @@ def run(workspace, programs, kinds):
             print(f"node {node.id}:", *(client.name for client in node.clients), flush=True)
             node.start()
         with report.part("the run"):
-            AimingNemesis(nodes, random.Random(seed)).run(kinds, SECONDS)
+            AimingNemesis(nodes, random.Random(seed)).run(os.environ.get("HQL_FAULTS_KINDS", "").split() or kinds, SECONDS)
         for clients in nodes.late_clients("stop").values():
             report.violation("a call did not return", "; ".join(clients))
         with report.part("the check"):

@@ -30,7 +30,8 @@ def first_error(error):
     """When a rollback fails too, Python raises that error. The first one is its context. SQLAlchemy wraps the driver's error likewise.
     A constraint error counts only if the rollback has succeeded."""
     earlier = error.__context__ and first_error(error.__context__)
-    own = error if hasattr(error, "sqlite_errorcode") else None
+    unwrapped = getattr(error, "orig", error)
+    own = unwrapped if hasattr(unwrapped, "sqlite_errorcode") else None
     return (own or earlier) if isinstance(earlier, sqlite3.IntegrityError) else (earlier or own)
 
 
