@@ -34,7 +34,7 @@ ALLOWED = (
     Allowed("With pipeline=full, data_version may change once more after a transaction that began behind a commit in flight.",
             lambda plain, ours: plain.outcome.rows == UNCHANGED and ours.rows == CHANGED and plain.last_reading_had_waited,
             only_with_full_pipeline=True),
-    Allowed("A write after a read may succeed instead of SQLITE_BUSY_SNAPSHOT if other connections changed no content in between.",
+    Allowed("A write after a read may succeed instead of SQLITE_BUSY_SNAPSHOT if other connections left the content as it was.",
             lambda plain, ours: plain.outcome.extended_code == BUSY_SNAPSHOT and plain.has_newest_content and ours.code in (OK, ROW, CONSTRAINT),
             ends_script=True),
     Allowed("A checkpoint that has reached its goal succeeds at once, also where SQLite waits for another transaction.",

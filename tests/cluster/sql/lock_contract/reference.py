@@ -31,7 +31,7 @@ class Record:
     states: dict[int, State] = field(default_factory=dict)  # after it, and after a step whose wait it ended
     others_changed_content: bool = False  # for data_version: between the snapshots of the connection's last reading and of this one
     last_reading_had_waited: bool = False  # for data_version: the transaction of the connection's last reading had waited for the write lock
-    has_newest_content: bool = False  # when it began, its connection had a read transaction, and no content had changed since
+    has_newest_content: bool = False  # when it began, its connection had a read transaction, whose content equalled the newest
     beside_writer: bool = False  # when it began, another connection had a write transaction
     beside_reader: bool = False  # ... or a read transaction
 
@@ -47,6 +47,7 @@ class Reference:
         # For each connection: the changes of content by others. All so far; those in its snapshot; those at its last data_version.
         count = len(self.players.all)
         self.changes, self.changes_in_snapshot, self.changes_at_reading = [0] * count, [0] * count, [0] * count
+        self.content_in_snapshot = [self.content] * count
         # For each connection: whether its transaction has waited for the write lock; the same at its last data_version.
         self.has_waited, self.had_waited_at_reading = [False] * count, [False] * count
 
@@ -106,7 +107,7 @@ class Reference:
         record.beside_writer = TXN_WRITE in others
         record.beside_reader = TXN_READ in others
         own = step.connection
-        record.has_newest_content = states[own][1] == TXN_READ and self.changes_in_snapshot[own] == self.changes[own]
+        record.has_newest_content = states[own][1] == TXN_READ and self.content_in_snapshot[own] == self.content
         future = self.players.start(step)
         future.add_done_callback(lambda done: self.events.put(done.exception() or done.result()))
         if (outcome := self.next_event()) is None:
@@ -143,6 +144,8 @@ class Reference:
             self.changes_at_reading[own] = self.changes_in_snapshot[own]
             record.last_reading_had_waited, self.had_waited_at_reading[own] = self.had_waited_at_reading[own], self.has_waited[own]
         before, self.content = self.content, self.players.creator.query(CONTENT)
+        if txn_state_before == TXN_NONE or self.content != before:
+            self.content_in_snapshot[own] = self.content
         if self.content != before:
             self.changes = [count + (number != own) for number, count in enumerate(self.changes)]
 
