@@ -15,7 +15,7 @@ from porcupine import Porcupine  # noqa: E402
 from report import Report  # noqa: E402
 from sightings import false_sightings  # noqa: E402
 from workloads import SCHEMA  # noqa: E402
-from writers import PLAIN_INSERT  # noqa: E402
+from writers import Writers  # noqa: E402
 
 
 class Applications:
@@ -70,5 +70,6 @@ class Applications:
             self.report.violation("saw what never committed", text)
         for text in wrong_increments(first):
             self.report.violation("an increment was lost or doubled", text)
-        self.report.require({PLAIN_INSERT: 1, "linearizable operations": 1})
+        self.report.counts["writes"] = sum(self.report.counts[how] for how in Writers.COUNTED)
+        self.report.require({"writes": 1, "linearizable operations": 1})
         self.report.conclude(self.seed)
