@@ -223,6 +223,7 @@ int ConnectionLock::lock() {
   if (rc == SQLITE_OK && !is_early()) {
     if (auto single = check_single_database(connection_); !single) return report(&connection_, single.error());
     rc = lock_on_snapshot();
+    if (rc == SQLITE_BUSY_SNAPSHOT || rc == SQLITE_BUSY) guess_.note_refused_upgrade();
   }
   if ((rc & 0xff) == SQLITE_BUSY) {
     guess_.note_busy();

@@ -17,6 +17,8 @@ namespace {
 
 // High, because a wrong guess costs a reader some milliseconds, but a writer its transaction.
 constexpr int kReadersMax = 8;
+// The same once a write without a reservation was refused. If one transaction in ten writes, 8 % of those writes then have no reservation.
+constexpr int kContendedReadersMax = 24;
 // A connection that has not written lately looks at so many prepared statements. A driver may keep thousands.
 constexpr int kStatementsMax = 128;
 
@@ -111,7 +113,15 @@ void WriteGuess::expect(int readers) {
 
 void WriteGuess::note_write(base::Micros now) {
   if (std::exchange(wrote_, true) || began_ == 0) return;
-  expect(now - began_ < kReservationMax ? kReadersMax : 0);  // a slower one would have lost its reservation
+  contended_ = expected_ > (contended_ ? 0 : kReadersMax);
+  // A slower transaction would have lost its reservation.
+  expect(now - began_ >= kReservationMax ? 0 : contended_ ? kContendedReadersMax : kReadersMax);
+}
+
+void WriteGuess::note_refused_upgrade() {
+  if (began_ == 0 || expected_ == 0) return;
+  contended_ = true;
+  expect(kContendedReadersMax);
 }
 
 void WriteGuess::end_snapshot() {

@@ -41,6 +41,8 @@ class WriteGuess {
   bool note_statement(sqlite3* db);
   // Instead, if the handle has a transaction or a cursor already.
   void note_upgrade(sqlite3* db);
+  // That transaction has not got the lock, or its snapshot was old.
+  void note_refused_upgrade();
   // The statement will ask again, if there is a busy handler.
   void note_busy() { retried_ = text_; }
   // Whether the statement that asks is BEGIN.
@@ -60,6 +62,7 @@ class WriteGuess {
   base::Micros began_ = 0;   // when the open explicit transaction began to read; 0: none is open
   bool wrote_ = false;       // on this snapshot
   bool wrote_last_ = false;  // on the snapshot before
+  bool contended_ = false;   // a write was refused, and the writes since then were all expected
   bool begins_ = false;
   bool commits_ = false;
   sqlite3_stmt* found_ = nullptr;
