@@ -29,6 +29,8 @@ struct StoredBody {
   base::Bytes bytes;
 };
 StoredBody store_body(base::Bytes body);
+// The entry of `tx`, whose requests and patches are in `body`.
+base::Bytes encode_with_body(const Tx& tx, const StoredBody& body);
 
 // Returns the uncompressed bytes. `stored` is the rest of the entry after its metadata.
 // Errors: kCorrupt when the sizes cannot be right; checked before memory is allocated.

@@ -155,12 +155,13 @@ base::Result<PartFrame> open_part(base::ByteView payload) {
 
 }  // namespace
 
-base::Bytes encode(const Tx& tx) {
+base::Bytes encode(const Tx& tx) { return encode_with_body(tx, store_body(encode_body(tx.requests, tx.patches))); }
+
+base::Bytes encode_with_body(const Tx& tx, const StoredBody& body) {
   const TxHeader& header = tx.header;
   CHECK(valid_page_size(header.page_size));
   CHECK(header.size_after > 0);
   CHECK(header.request_count == tx.requests.size());
-  const StoredBody body = store_body(encode_body(tx.requests, tx.patches));
   base::Writer out;
   out.buffer().reserve(128 + header.joined.size() + body.bytes.size());
   put_lead(out, EntryType::kTx, body.compressed, header.page_size);

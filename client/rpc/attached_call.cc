@@ -4,6 +4,7 @@
 #include "base/error_bytes.h"
 #include "node/cluster/hello.h"
 #include "node/storage/meta.h"
+#include "pages/body.h"
 
 namespace rpc {
 namespace {
@@ -64,7 +65,9 @@ Result<std::vector<vfs::ChangedPage>> read_changed(Reader& in) {
 base::Bytes encode_commit(const pages::Tx& tx, const std::vector<vfs::ChangedPage>& changed) {
   Writer out;
   out.buffer() = encode_changed(changed);
-  out.raw(pages::encode(tx));
+  // Not compressed: the next writer waits meanwhile, and the owner compresses the whole group.
+  base::Bytes body = pages::encode_body(tx.requests, tx.patches);
+  out.raw(pages::encode_with_body(tx, {.compressed = false, .plain_size = body.size(), .bytes = std::move(body)}));
   return out.take();
 }
 

@@ -15,6 +15,8 @@ using base::Writer;
 constexpr std::uint8_t kModeMax = static_cast<std::uint8_t>(vfs::PipelineMode::kFull);
 constexpr std::uint8_t kNoMode = 0xff;
 constexpr std::size_t kOriginSize = 24;
+constexpr std::size_t kTurnOverhead = 160;  // about what a turn takes besides its patches
+constexpr std::size_t kPatchHeadMax = 9;
 enum ChangeFlag : std::uint8_t { kAlone = 1, kOfExecutor = 2, kOthersWait = 4 };
 enum CommitFlag : std::uint8_t { kPublished = 1, kHasDigest = 2, kHasHeader = 4 };
 
@@ -35,7 +37,8 @@ Result<std::shared_ptr<const vfs::Layer>> read_layer(Reader& in) {
   layer->group = in.u64();
   HQL_ASSIGN(patches, pages::decode_body_patches(in, 0));
   layer->pages.reserve(patches.size());
-  for (pages::Patch& patch : patches) layer->pages.push_back({std::make_shared<const pages::Patch>(std::move(patch))});
+  const auto all = std::make_shared<const std::vector<pages::Patch>>(std::move(patches));  // shared by the pages
+  for (const pages::Patch& patch : *all) layer->pages.push_back({{all, &patch}});
   return std::shared_ptr<const vfs::Layer>(std::move(layer));
 }
 
@@ -62,6 +65,10 @@ Result<vfs::LockRequest> decode_lock_request(base::ByteView bytes) {
 base::Bytes encode(const Turn& turn) {
   const vfs::Tip& tip = turn.tip;
   Writer out;
+  std::size_t size = kTurnOverhead;
+  for (const auto& layer : tip.layers)
+    for (const vfs::Layer::Page& page : layer->pages) size += page.patch->body.size() + kPatchHeadMax;
+  out.buffer().reserve(size);
   out.raw(encode(turn.ticket));
   out.u64(tip.grant.term.value);
   out.u64(tip.grant.lease.value);

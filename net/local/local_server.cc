@@ -44,6 +44,21 @@ void refuse_first_request(int fd, const base::Error& why) {
   ::close(fd);
 }
 
+// A write of libuv costs an epoll_ctl() and another turn of the loop, and the next writer of a database waits for both.
+// Removes from `parts` what was sent. True: that was all.
+bool send_at_once(int fd, std::array<base::ByteView, 2>& parts) {
+  const auto piece = [](base::ByteView part) { return iovec{const_cast<std::byte*>(part.data()), part.size()}; };
+  std::array<iovec, 2> pieces = {piece(parts[0]), piece(parts[1])};
+  const msghdr message{.msg_iov = pieces.data(), .msg_iovlen = pieces.size()};
+  auto sent = static_cast<std::size_t>(std::max<ssize_t>(0, ::sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT)));
+  for (base::ByteView& part : parts) {
+    const std::size_t count = std::min(sent, part.size());
+    part = part.subspan(count);
+    sent -= count;
+  }
+  return parts[0].empty() && parts[1].empty();
+}
+
 }  // namespace
 
 class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl> {
@@ -169,7 +184,8 @@ class LocalServer::Impl::Client final : public Stream::Owner,
   void answer(std::uint64_t id, base::Result<base::Bytes> result) {
     if (stream_.closed()) return;
     const auto frame = std::make_shared<ReplyFrame>(frame_of(id, std::move(result)));
-    const std::array<base::ByteView, 2> parts = {frame->header, frame->payload};
+    std::array<base::ByteView, 2> parts = {frame->header, frame->payload};
+    if (!refused_ && stream_.unsent() == 0 && send_at_once(stream_.fd(), parts)) return;
     if (stream_.unsent() + frame->payload.size() > kUnreadRepliesMax || stream_.write(parts, frame) != 0) end();
   }
 

@@ -71,7 +71,7 @@ class Pipeline {
   // Ends the lock of `who` with its commit. `done` is called once. kAbsent only for a chain and for the executor.
   void join(Client who, Change change, const Files& files, const HashOf& hash_of, Group::Done done);
   // Calls `done` when the group is published or has failed. Until then it waits for no further member.
-  void watch(std::uint64_t group, std::function<void(bool committed)> done);
+  void watch(std::uint64_t group, std::function<void(bool published)> done);
 
   // --- the files ---
   [[nodiscard]] const WriteLock& write_lock() const { return lock_; }
@@ -129,7 +129,7 @@ class Pipeline {
   WriteLock lock_;
   std::deque<Group> groups_;  // the first one may be in flight
   std::uint64_t numbered_;
-  std::uint64_t failed_through_;  // no group up to this one counts as committed
+  std::uint64_t failed_through_;  // no group up to this one counts as published
   std::uint64_t commit_waits_ = 0;
   std::size_t unanswered_ = 0;  // groups
   base::Gathering gathering_;
