@@ -17,6 +17,7 @@ namespace {
 constexpr std::uint32_t kMagic = 0x377f0682;  // lowest bit 1 means: checksums over big-endian words
 constexpr std::uint32_t kWalVersion = 3007000;
 constexpr std::size_t kWriteChunk = std::size_t{64} * 1024;
+constexpr std::size_t kFewFrames = 2;
 
 base::Error io_error(const char* what) {
   const base::Code code = errno == ENOSPC || errno == EDQUOT ? base::Code::kFull : base::Code::kIo;
@@ -95,6 +96,7 @@ base::Status WalAppender::add(pages::PageNo page, base::ByteView image) {
   CHECK(image.size() == page_size_);
   if (last_unsealed_) {
     seal_last(0);
+    if (pages_.size() == kFewFrames) buffer_.reserve(kWriteChunk);
     if (buffer_.size() + kFrameHeaderSize + page_size_ > kWriteChunk) HQL_TRY(flush());
   }
   const std::size_t at = buffer_.size();

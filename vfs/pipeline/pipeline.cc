@@ -148,9 +148,11 @@ void Pipeline::watch(std::uint64_t number, std::function<void(bool)> done) {
   calls_.push_back([done = std::move(done), committed] { done(committed); });
 }
 
-// A proposal ends the turn of a node whose lease is called back. With pipeline=full, the next transaction can still join the group.
+// With pipeline=safe, the next writer either joins the group soon, or watches it. With pipeline=full it may take long. Waiting is worth
+// that if the lease is called back, because the proposal then ends the turn of this node.
 Micros Pipeline::proposal_due(const Group& group) const {
-  if (lock_.next_mode() == PipelineMode::kFull && parts_.gate->lease_is_called_back(parts_.db))
+  const std::optional<PipelineMode> next = lock_.next_mode();
+  if (next == PipelineMode::kSafe || (next == PipelineMode::kFull && parts_.gate->lease_is_called_back(parts_.db)))
     return group.since + base::Gathering::kTimeMax;
   return gathering_.due(group.since, !lock_.is_free() || lock_.has_waiters() || group.others_wait);
 }
