@@ -244,7 +244,7 @@ int ConnectionLock::lock() {
 // Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
 void ConnectionLock::release() {
   locals_->unlocked(this);
-  locals_->early.remove(connection_);
+  if (locals_->early.remove(connection_)) connection_.view.base_was_missed = true;
   if (const NodeUse use(*connection_.node); use) connection_.database->unlock(connection_);
   connection_.clear_doom();
   connection_.activity.end_work();

@@ -21,20 +21,27 @@ void EarlyHolders::add(ShimConnection& holder, std::uint64_t group) {
   any_.store(true);
 }
 
-void EarlyHolders::remove(const ShimConnection& holder) {
-  if (!any_.load()) return;
+bool EarlyHolders::remove(const ShimConnection& holder) {
+  if (!any_.load()) return false;
   const base::MutexLock lock(mutex_);
-  erase(&holder);
+  return erase(&holder);
 }
 
-void EarlyHolders::erase(const ShimConnection* holder) {
-  if (std::erase_if(holds_, [holder](const Hold& each) { return each.holder == holder; }) == 0) return;
+bool EarlyHolders::erase(const ShimConnection* holder) {
+  const auto found =
+      std::find_if(holds_.begin(), holds_.end(), [holder](const Hold& each) { return each.holder == holder; });
+  if (found == holds_.end()) return false;
+  const bool is_doomed = found->is_doomed;
+  holds_.erase(found);
   any_.store(!holds_.empty());
   ended_.notify_all();
+  return is_doomed;
 }
 
-bool EarlyHolders::is_listed(const Hold& hold) const {
-  return std::any_of(holds_.begin(), holds_.end(), [&hold](const Hold& each) { return each.number == hold.number; });
+EarlyHolders::Hold* EarlyHolders::find(const Hold& hold) {
+  for (Hold& each : holds_)
+    if (each.number == hold.number && !each.is_doomed) return &each;
+  return nullptr;
 }
 
 // A holder that comes later has got its lock after this read began.
@@ -57,8 +64,8 @@ void EarlyHolders::await(ShimConnection& reader, const Hold& hold) {
   const base::Micros deadline = gate.now() + (may_be_stale && !hold.is_statement ? kStall : gate.commit_timeout());
   base::MutexLock lock(mutex_);
   bool may_end = hold.thread != std::this_thread::get_id();
-  while (may_end && is_listed(hold)) may_end = ended_.wait_until(mutex_, hold.since + kShortHold);
-  while (is_listed(hold)) {
+  while (may_end && find(hold) != nullptr) may_end = ended_.wait_until(mutex_, hold.since + kShortHold);
+  while (find(hold) != nullptr) {
     lock.unlock();
     const base::Micros asked_at = gate.now();
     const bool published = reader.database->await_group(reader, hold.group, std::min(asked_at + kStall, deadline),
@@ -66,15 +73,22 @@ void EarlyHolders::await(ShimConnection& reader, const Hold& hold) {
     // Of a group that has failed, the answer comes at once.
     const bool is_slow = !published && gate.now() >= asked_at + kStall / 2 && gate.now() < deadline;
     lock.lock();
-    if (is_slow || !is_listed(hold)) continue;
-    if (!published)
-      hold.holder->doom(base::make_error(
-          base::Code::kLeaseLost, "database " + reader.name +
-                                      ": the commit before this transaction was late or has failed, and another "
-                                      "connection of this process has read without it; nothing was written, run the "
-                                      "transaction again"));
-    erase(hold.holder);
+    Hold* const listed = find(hold);
+    if (is_slow || listed == nullptr) continue;
+    if (published) {
+      erase(hold.holder);
+    } else {
+      hold.holder->doom(missed_base_error(reader.name));
+      listed->is_doomed = true;
+    }
   }
+}
+
+base::Error missed_base_error(const std::string& database) {
+  return base::make_error(base::Code::kLeaseLost,
+                          "database " + database +
+                              ": the commit before this transaction was late or has failed, and another connection of "
+                              "this process has read without it; nothing was written, run the transaction again");
 }
 
 }  // namespace vfs

@@ -11,11 +11,13 @@
 
 #include <atomic>
 #include <cstdint>
+#include <string>
 #include <thread>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/mutex.h"
+#include "base/result.h"
 
 namespace vfs {
 
@@ -25,8 +27,8 @@ class EarlyHolders {
  public:
   // On the thread that has got the lock. `group`: the newest that is pending.
   void add(ShimConnection& holder, std::uint64_t group);
-  // Its commit begins, or it has ended. Idempotent.
-  void remove(const ShimConnection& holder);
+  // Its commit begins, or it has ended. Idempotent. True: a reader has doomed it.
+  bool remove(const ShimConnection& holder);
   // Before a snapshot without the write lock, inside a NodeUse.
   void await_their_base(ShimConnection& reader);
 
@@ -38,10 +40,12 @@ class EarlyHolders {
     base::Micros since = 0;
     std::thread::id thread;
     bool is_statement = false;  // a self-contained write: only its hooks can read for it, on its thread
+    bool is_doomed = false;
   };
 
-  [[nodiscard]] bool is_listed(const Hold& hold) const REQUIRES(mutex_);
-  void erase(const ShimConnection* holder) REQUIRES(mutex_);
+  // Null: the hold has ended, or needs no wait any more.
+  Hold* find(const Hold& hold) REQUIRES(mutex_);
+  bool erase(const ShimConnection* holder) REQUIRES(mutex_);
   void await(ShimConnection& reader, const Hold& hold);
 
   std::atomic<bool> any_{false};
@@ -50,5 +54,8 @@ class EarlyHolders {
   std::vector<Hold> holds_ GUARDED_BY(mutex_);
   std::uint64_t numbered_ GUARDED_BY(mutex_) = 0;
 };
+
+// What the doomed holder is told.
+base::Error missed_base_error(const std::string& database);
 
 }  // namespace vfs

@@ -42,6 +42,11 @@ Field field_at(const void* object, std::size_t offset) {
   return field;
 }
 
+template <class Field>
+void set_field(void* object, std::size_t offset, Field field) {
+  std::memcpy(static_cast<char*>(object) + offset, &field, sizeof(Field));
+}
+
 const HashElement* first_element(sqlite3* db, std::size_t table) {
   return static_cast<const HashElement*>(field_at<const void*>(db, table + sizeof(unsigned)));
 }
@@ -93,14 +98,26 @@ bool is_listed(const std::vector<Item>& list, const typename std::vector<Item>::
 
 int SqliteFields::result_of(sqlite3_stmt* statement) const { return field_at<int>(statement, code_); }
 
-// SQLite frees the text in its own way, so the new text must fit into the old one.
 void SqliteFields::set_result(sqlite3_stmt* statement, int code) const {
-  std::memcpy(reinterpret_cast<char*>(statement) + code_, &code, sizeof code);
+  set_field(statement, code_, code);
   char* const text = field_at<char*>(statement, text_);
   if (text == nullptr) return;
-  std::string_view words = sqlite3_errstr(code);
-  while (words.size() > std::strlen(text)) words.remove_prefix(std::min(words.find(' '), words.size() - 1) + 1);
-  text[words.copy(text, words.size())] = '\0';
+  const std::string_view words = sqlite3_errstr(code);
+  const std::size_t room = std::strlen(text);
+  text[words.copy(text, room)] = '\0';
+  if (words.size() <= room) return;
+  // The old text may be in lookaside memory, which only SQLite can free. So a statement that never runs takes it along.
+  const base::Compiled carrier = base::compile(sqlite3_db_handle(statement), "BEGIN");
+  char* const whole = carrier != nullptr ? sqlite3_mprintf("%s", words.data()) : nullptr;
+  if (whole == nullptr) return;
+  set_field(carrier.get(), text_, text);
+  set_field(statement, text_, whole);
+}
+
+// The data version of a new temporary database is 1, and each commit raises it.
+bool SqliteFields::may_have_temporary_objects(sqlite3* db) {
+  unsigned version = 0;
+  return sqlite3_file_control(db, "temp", SQLITE_FCNTL_DATA_VERSION, &version) == SQLITE_OK && version != 1;
 }
 
 std::size_t SqliteFields::function_count(sqlite3* db) const { return field_at<unsigned>(db, functions_); }
@@ -122,10 +139,11 @@ std::vector<std::string_view> SqliteFields::added_collations(sqlite3* db) const 
   return names;
 }
 
-// One statement succeeds, and then fails with two different errors.
+// One statement succeeds, and then fails with two different errors. The host's log shows them, with the name of the table.
 bool SqliteFields::find_result(sqlite3* db) {
-  if (sqlite3_exec(db, "CREATE TABLE t(a NOT NULL CHECK (a))", nullptr, nullptr, nullptr) != SQLITE_OK) return false;
-  const base::Compiled insert = base::compile(db, "INSERT INTO t VALUES (nullif(?, 2))");
+  if (sqlite3_exec(db, "CREATE TABLE hiqlite_self_test(a NOT NULL CHECK (a))", nullptr, nullptr, nullptr) != SQLITE_OK)
+    return false;
+  const base::Compiled insert = base::compile(db, "INSERT INTO hiqlite_self_test VALUES (nullif(?, 2))");
   if (insert == nullptr) return false;
   const auto after_insert_of = [&insert](int value) {
     sqlite3_reset(insert.get());
@@ -161,7 +179,7 @@ bool SqliteFields::replaces_result_of(sqlite3* db, const char* sql) const {
   sqlite3_rollback_hook(
       db, [](void* call) { (*static_cast<std::function<void()>*>(call))(); }, &replace);
   const auto is_replaced = [db](int rc) {
-    return (rc & 0xff) == SQLITE_BUSY && std::string_view(sqlite3_errmsg(db)).ends_with("locked");
+    return (rc & 0xff) == SQLITE_BUSY && std::strcmp(sqlite3_errmsg(db), sqlite3_errstr(SQLITE_BUSY)) == 0;
   };
   const bool replaced = is_replaced(sqlite3_step(statement.get())) && is_replaced(sqlite3_reset(statement.get()));
   sqlite3_rollback_hook(db, nullptr, nullptr);
@@ -207,13 +225,15 @@ const SqliteFields* SqliteFields::of_host() {
   const base::Connection probe(db);
   auto fields = std::make_unique<SqliteFields>();
   // Without lookaside memory, sqlite3_msize() knows a statement. Constraints, other errors and ROLLBACK end on three paths.
-  const bool works = opened == SQLITE_OK &&
-                     sqlite3_db_config(db, SQLITE_DBCONFIG_LOOKASIDE, static_cast<void*>(nullptr), 0, 0) == SQLITE_OK &&
-                     fields->find_result(db) && fields->replaces_result_of(db, "INSERT INTO t VALUES (0)") &&
-                     fields->replaces_result_of(db, "UPDATE t SET rowid = 'text'") &&
-                     sqlite3_exec(db, "BEGIN IMMEDIATE", nullptr, nullptr, nullptr) == SQLITE_OK &&
-                     fields->replaces_result_of(db, "ROLLBACK") && fields->find_functions(db) &&
-                     fields->find_collations(db);
+  const bool works =
+      opened == SQLITE_OK &&
+      sqlite3_db_config(db, SQLITE_DBCONFIG_LOOKASIDE, static_cast<void*>(nullptr), 0, 0) == SQLITE_OK &&
+      fields->find_result(db) && fields->replaces_result_of(db, "INSERT INTO hiqlite_self_test VALUES (0)") &&
+      fields->replaces_result_of(db, "UPDATE hiqlite_self_test SET rowid = 'text'") &&
+      sqlite3_exec(db, "BEGIN IMMEDIATE", nullptr, nullptr, nullptr) == SQLITE_OK &&
+      fields->replaces_result_of(db, "ROLLBACK") && fields->find_functions(db) && fields->find_collations(db) &&
+      sqlite3_exec(db, "CREATE TEMP TABLE t(a)", nullptr, nullptr, nullptr) == SQLITE_OK &&
+      may_have_temporary_objects(db);
   if (works) return known.compare_exchange_strong(first, fields.get()) ? fields.release() : first;
   failed.store(true);
   base::tell_once(std::string("hiqlite: this build of SQLite ") + sqlite3_libversion() +

@@ -32,6 +32,8 @@ class SqliteFields {
   [[nodiscard]] std::vector<std::string_view> added_functions(sqlite3* db) const;
   // The same for collations.
   [[nodiscard]] std::vector<std::string_view> added_collations(sqlite3* db) const;
+  // In autocommit mode. A look at the temporary schema, as many ORMs take, creates none.
+  static bool may_have_temporary_objects(sqlite3* db);
 
  private:
   bool find_result(sqlite3* db);

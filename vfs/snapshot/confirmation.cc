@@ -53,14 +53,14 @@ void stop_open_readers(ShimConnection& connection) {
 
 void confirm_result(ShimConnection& connection) {
   Snapshot& snapshot = connection.view;
-  if (!snapshot.saw_pending) return;
+  if (!snapshot.saw_pending && !snapshot.base_was_missed) return;
   const SqliteFields* const fields = SqliteFields::of_host();
   const Ending ending = find_ending(connection.db, fields);
   // OR FAIL commits after its error. If that commit fails, SQLite keeps the text of the constraint.
-  if (connection.failure.told && holds_on_any_rows(ending.code)) fields->set_result(ending.statement, ending.code);
+  if (connection.failure.told && ending.code != SQLITE_OK) fields->set_result(ending.statement, ending.code);
   if (snapshot.admitted == Admitted::kStatement && (connection.failure.told || holds_on_any_rows(ending.code))) return;
   connection.activity.enter(Phase::kFreshens);
-  const bool confirmed = boundary(0, [&] { return await_base(connection) ? 1 : 0; }) != 0;
+  const bool confirmed = !snapshot.base_was_missed && boundary(0, [&] { return await_base(connection) ? 1 : 0; }) != 0;
   connection.activity.enter(Phase::kReads);
   if (confirmed) return;
   snapshot.base_failed = true;  // also if memory has run out

@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "vfs/shim/last_error.h"
+#include "vfs/shim/other_databases.h"
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
@@ -85,6 +86,7 @@ int before_page(ShimConnection& connection) {
 }  // namespace
 
 base::Error base_failure(const ShimConnection& connection) {
+  if (connection.view.base_was_missed) return missed_base_error(connection.name);
   return base::make_error(base::Code::kLeaseLost, "database " + connection.name +
                                                       ": a transaction before this one has failed; nothing was "
                                                       "written, run the transaction again");
@@ -120,9 +122,10 @@ int read_base(ShimConnection& connection, pages::PageNo page, base::MutableByteV
   return SQLITE_OK;
 }
 
-// Another main database would commit before this one can refuse an empty commit.
+// Another database of the transaction could commit before this one can refuse an empty commit.
 bool is_fully_pipelined(const ShimConnection& connection) {
-  return connection.tip.mode == PipelineMode::kFull && connection_of(connection.db, "main") == &connection;
+  return connection.tip.mode == PipelineMode::kFull && connection.db != nullptr &&
+         !has_attached_database(connection.db);
 }
 
 void admit_to_layers(ShimConnection& connection) {

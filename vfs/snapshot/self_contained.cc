@@ -34,8 +34,7 @@ const char* whole_transaction(const ShimConnection& connection) {
   sqlite3* const db = connection.db;
   if (db == nullptr || sqlite3_get_autocommit(db) == 0 || connection_of(db, "main") != &connection) return nullptr;
   // A temporary trigger may call anything, and a temporary table hides the one of its name.
-  sqlite3_file* temporary = nullptr;
-  if (sqlite3_file_control(db, "temp", SQLITE_FCNTL_FILE_POINTER, &temporary) == SQLITE_OK) return nullptr;
+  if (SqliteFields::may_have_temporary_objects(db)) return nullptr;
   sqlite3_stmt* const running = only_running_statement(db);
   return sqlite3_column_count(running) == 0 ? sqlite3_sql(running) : nullptr;
 }

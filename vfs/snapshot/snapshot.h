@@ -42,6 +42,7 @@ struct Snapshot {
   FrameNo own_frames = 0;            // of the transactions that the connection has committed on it
   bool saw_pending = false;          // SQLite has pages of layers that may still fail
   bool base_failed = false;          // and they did
+  bool base_was_missed = false;      // by a read that the transaction may have used (vfs/lock/early_holders.h)
   bool own_commit_failed = false;    // after SQLite had taken its frames as committed
   Admitted admitted = Admitted::kNobody;
 };

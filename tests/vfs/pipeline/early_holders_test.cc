@@ -41,15 +41,20 @@ TEST_F(ShimEarlyHolder, SlowCommit_IsAwaitedByAFreshRead) {
   expect_sound();
 }
 
+// The deposit has stored 1 already. So the first end changes no page.
 TEST_F(ShimEarlyHolder, SlowCommit_LetsALocalReadDoomTheHolder) {
-  Job& read = read_beside_holder("local");
-  world.gate().let_clock_run();
-  EXPECT_EQ(read.answer(), (Answer{SQLITE_OK, "0"}));
-  decide(Fate::kCommits);
-  EXPECT_EQ(holder.exec("CREATE TABLE more(a)"), SQLITE_OK);
-  EXPECT_EQ(store_one_more_than(read), kLeaseLost);
-  EXPECT_EQ(holder.exec(kDeposit), SQLITE_OK);
-  EXPECT_EQ(plain.rows(kBalance), "2");
+  for (const char* const end :
+       {"UPDATE account SET balance = 1; COMMIT", "UPDATE account SET balance = 5; COMMIT", "COMMIT", "ROLLBACK"}) {
+    ASSERT_EQ(holder.exec("UPDATE account SET balance = 0"), SQLITE_OK);
+    Job& read = read_beside_holder("local");
+    world.gate().let_clock_run();
+    EXPECT_EQ(read.answer(), (Answer{SQLITE_OK, "0"}));
+    decide(Fate::kCommits);
+    EXPECT_EQ(deposit->answer().code, SQLITE_OK);
+    EXPECT_EQ(holder.exec(end), kLeaseLost) << end;
+    EXPECT_EQ(holder.exec(kDeposit), SQLITE_OK);
+    EXPECT_EQ(plain.rows(kBalance), "2");
+  }
   expect_sound();
 }
 

@@ -22,7 +22,6 @@ constexpr const char* kSecondGhost = "INSERT INTO item(key) VALUES ('GHOST')";
 struct Haunted {
   const char* sql;
   int code;
-  const char* refusal = "database is locked";
 };
 const Haunted kHaunted[] = {
     {kSecondGhost, SQLITE_CONSTRAINT_UNIQUE},
@@ -32,9 +31,9 @@ const Haunted kHaunted[] = {
     {"UPDATE item SET n = n - 1 WHERE key = 'stock'", SQLITE_CONSTRAINT_CHECK},
     {"INSERT INTO child(key) VALUES ('parent')", SQLITE_CONSTRAINT_FOREIGNKEY},
     {"INSERT INTO child(later) VALUES ('parent')", SQLITE_CONSTRAINT_FOREIGNKEY},
-    {"INSERT INTO guarded VALUES (1)", SQLITE_CONSTRAINT_TRIGGER, "locked"},
-    {"INSERT INTO guarded VALUES (0)", SQLITE_CONSTRAINT_TRIGGER, ""},
-    {"UPDATE item SET n = abs(n - 9223372036854775807 - 1) WHERE key = 'stock'", SQLITE_ERROR, "is locked"},
+    {"INSERT INTO guarded VALUES (1)", SQLITE_CONSTRAINT_TRIGGER},
+    {"INSERT INTO guarded VALUES (0)", SQLITE_CONSTRAINT_TRIGGER},
+    {"UPDATE item SET n = abs(n - 9223372036854775807 - 1) WHERE key = 'stock'", SQLITE_ERROR},
     {"INSERT OR IGNORE INTO item(key) VALUES ('ghost')", SQLITE_OK},
     {"DELETE FROM item WHERE key = 'parent'", SQLITE_OK},
     {"UPDATE item SET n = 0 WHERE key = 'stock'", SQLITE_OK},
@@ -92,7 +91,7 @@ TEST_F(ShimSelfContained, ResultOnPendingRows_CountsOnlyIfTheyCommit) {
     for (const Haunted& each : kHaunted) {
       SCOPED_TRACE(std::string(mode) + ": " + each.sql);
       EXPECT_TRUE(behind_ghost(db, each.sql, Fate::kFails).is_busy());
-      EXPECT_EQ(db.message(), each.refusal);
+      EXPECT_EQ(db.message(), "database is locked");
       EXPECT_EQ(db.rows("SELECT group_concat(key || n) FROM item"), "stock1,parent1");
       EXPECT_EQ(behind_ghost(db, each.sql, Fate::kCommits).code, each.code);
     }
@@ -155,6 +154,30 @@ TEST_F(ShimSelfContained, NewTriggerWithCodeOfTheProgram_MakesAKnownTextWait) {
   EXPECT_TRUE(behind_ghost(db, sql, Fate::kFails).is_busy());
   ASSERT_EQ(first.exec("CREATE TRIGGER tell AFTER INSERT ON other BEGIN SELECT mine(); END"), SQLITE_OK);
   EXPECT_EQ(behind_ghost(db, sql, Fate::kFails).code, SQLITE_OK);
+  expect_sound();
+}
+
+TEST_F(ShimSelfContained, TemporaryDatabase_MakesWritesWaitOnceItHasObjects) {
+  for (const std::string store : {"file", "memory"}) {
+    Db& db = connect();
+    ASSERT_EQ(db.exec("PRAGMA temp_store = " + store + "; SELECT * FROM sqlite_temp_master; PRAGMA integrity_check"),
+              SQLITE_OK);
+    EXPECT_EQ(behind_ghost(db, kSecondGhost, Fate::kFails).code, kLeaseLost) << store;
+    ASSERT_EQ(db.exec("CREATE TEMP TRIGGER tell AFTER INSERT ON item BEGIN SELECT 1; END"), SQLITE_OK);
+    EXPECT_EQ(behind_ghost(db, kSecondGhost, Fate::kFails).code, SQLITE_OK) << store;
+  }
+  expect_sound();
+}
+
+// SQLite commits a database in WAL mode before the main one can refuse its empty commit.
+TEST_F(ShimSelfContained, FullWithAnAttachedDatabase_CopiesNoPendingRow) {
+  Db& db = connect("full");
+  ASSERT_EQ(
+      db.exec("ATTACH 'file:copy.db?vfs=unix' AS copy; PRAGMA copy.journal_mode = wal; CREATE TABLE copy.seen(a)"),
+      SQLITE_OK);
+  behind_ghost(db, "BEGIN IMMEDIATE; INSERT INTO seen SELECT key FROM item; COMMIT", Fate::kFails);
+  EXPECT_EQ(db.rows("SELECT count(*) FROM seen WHERE a = 'ghost'"), "0");
+  EXPECT_EQ(behind_ghost(db, kSecondGhost, Fate::kFails).code, kLeaseLost);
   expect_sound();
 }
 

@@ -79,8 +79,7 @@ class Case:
         ours = self.answered.result(PATIENCE)
         if ours[-1].code == BUSY:
             self.refused = True
-            has_short_error = "sales" in self.steps[len(ours) - 1].text  # the text must fit into the trigger's message, which it replaces
-            if set(ours[-1].texts) - {"database is locked", *(["locked"] if has_short_error else [])}:
+            if set(ours[-1].texts) - {"database is locked"}:
                 return f"SQLITE_BUSY with the texts {ours[-1].texts}"
             if self.pipeline != "full" and ours[:-1] != plain[:len(ours) - 1]:
                 return f"{describe(ours)} instead of {describe(plain)}"
