@@ -15,7 +15,7 @@ from harness import BUILD  # noqa: E402
 from harness.other_sqlite import library  # noqa: E402
 
 # (binary, tests). The other tests of the shim's binary want functions that extensions cannot call in 3.35.
-TESTS = {"newest": (("test_vfs", "*"), ("test_ext", "Join*")), "oldest": (("test_vfs", "Shim*:Capture.*"), ("test_ext", "Join*"))}
+TESTS = {"newest": (("test_vfs", "*"), ("test_ext", "Join*")), "oldest": (("test_vfs", "Shim*:*ShimPostponed*:Capture.*"), ("test_ext", "Join*"))}
 
 
 @pytest.mark.outside
