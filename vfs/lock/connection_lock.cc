@@ -244,7 +244,7 @@ int ConnectionLock::lock() {
 // Also clears a doom that came meanwhile, so that the next transaction does not inherit it.
 void ConnectionLock::release() {
   locals_->unlocked(this);
-  if (locals_->early.remove(connection_)) connection_.view.base_was_missed = true;
+  if (locals_->early.remove(connection_)) connection_.view.lock_was_broken = true;
   if (const NodeUse use(*connection_.node); use) connection_.database->unlock(connection_);
   connection_.clear_doom();
   connection_.activity.end_work();
@@ -284,6 +284,7 @@ int lock_writer(ShimConnection& connection) {
   drop_postponed(connection);
   if (const int rc = connection.lock.lock(); rc != SQLITE_OK) return rc;
   connection.failure.begin_transaction();
+  if (connection.db != nullptr) connection.changes_before = sqlite3_total_changes(connection.db);
   if (!connection.is_executor()) forget_committed_error();
   guard_earlier_wal_databases(connection);
   return SQLITE_OK;
@@ -296,6 +297,7 @@ void unlock_writer(ShimConnection& connection) {
     connection.postponed = Postponed::kUnlocked;
     return;
   }
+  check_unwritten_changes(connection);
   connection.lock.release();  // first: others need not wait while this one waits for its base
   static_cast<void>(boundary(0, [&] {
     end_transaction(connection);

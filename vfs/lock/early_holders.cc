@@ -78,17 +78,10 @@ void EarlyHolders::await(ShimConnection& reader, const Hold& hold) {
     if (published) {
       erase(hold.holder);
     } else {
-      hold.holder->doom(missed_base_error(reader.name));
+      hold.holder->doom(broken_lock_error(reader));
       listed->is_doomed = true;
     }
   }
-}
-
-base::Error missed_base_error(const std::string& database) {
-  return base::make_error(base::Code::kLeaseLost,
-                          "database " + database +
-                              ": the commit before this transaction was late or has failed, and another connection of "
-                              "this process has read without it; nothing was written, run the transaction again");
 }
 
 }  // namespace vfs

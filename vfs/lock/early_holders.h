@@ -11,13 +11,11 @@
 
 #include <atomic>
 #include <cstdint>
-#include <string>
 #include <thread>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/mutex.h"
-#include "base/result.h"
 
 namespace vfs {
 
@@ -54,8 +52,5 @@ class EarlyHolders {
   std::vector<Hold> holds_ GUARDED_BY(mutex_);
   std::uint64_t numbered_ GUARDED_BY(mutex_) = 0;
 };
-
-// What the doomed holder is told.
-base::Error missed_base_error(const std::string& database);
 
 }  // namespace vfs

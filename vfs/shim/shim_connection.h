@@ -132,6 +132,7 @@ class ShimConnection final : public Connection {
   std::optional<Fence> fence;  // from the URI
   Postponed postponed = Postponed::kNo;
   bool backup_target = false;  // sqlite3_backup_step() began it
+  int changes_before = 0;      // sqlite3_total_changes()
   CommitFailure failure;
   base::LogId last_commit;
 

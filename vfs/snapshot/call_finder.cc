@@ -31,8 +31,8 @@ void sort_names(NameSet& names) {
   names.erase(std::unique(names.begin(), names.end()), names.end());
 }
 
-template <std::size_t kCount>
-bool is_one_of(const std::array<std::string_view, kCount>& words, std::string_view token) {
+template <std::size_t Count>
+bool is_one_of(const std::array<std::string_view, Count>& words, std::string_view token) {
   return std::any_of(words.begin(), words.end(),
                      [token](std::string_view word) { return base::equals_ignoring_case(word, token); });
 }

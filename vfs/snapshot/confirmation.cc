@@ -3,6 +3,8 @@
 
 #include "vfs/boundary.h"
 #include "vfs/shim/held_commit.h"
+#include "vfs/shim/last_error.h"
+#include "vfs/shim/other_databases.h"
 #include "vfs/shim/running_statement.h"
 #include "vfs/shim/shim_connection.h"
 #include "vfs/shim/sqlite_fields.h"
@@ -51,16 +53,32 @@ void stop_open_readers(ShimConnection& connection) {
   sqlite3_db_release_memory(connection.db);  // sqlite3_blob_read() ignores an interrupt, so it must ask the VFS
 }
 
+// SQLite writes no page for a row that gets the values that it has. But they may stem from a second connection, which has seen the newer row.
+void check_unwritten_changes(ShimConnection& connection) {
+  sqlite3* const db = connection.db;
+  if (db == nullptr || connection.failure.told || connection.capture.committed_frame() != 0 ||
+      connection.is_executor() || sqlite3_total_changes(db) == connection.changes_before || has_attached_database(db))
+    return;
+  const CommitCaller caller = commit_caller(db);
+  if (caller != CommitCaller::kCommit && caller != CommitCaller::kRelease) return;
+  const NodeUse use(*connection.node);
+  const auto is_overtaken = [&] {
+    const base::Result<Tip> tip = connection.database->tip(connection);
+    return (tip ? tip->digest != connection.tip.digest : is_busy(tip.error())) ? 1 : 0;
+  };
+  if (use && boundary(1, is_overtaken) != 0) connection.view.lock_was_broken = true;
+}
+
 void confirm_result(ShimConnection& connection) {
   Snapshot& snapshot = connection.view;
-  if (!snapshot.saw_pending && !snapshot.base_was_missed) return;
+  if (!snapshot.saw_pending && !snapshot.lock_was_broken) return;
   const SqliteFields* const fields = SqliteFields::of_host();
   const Ending ending = find_ending(connection.db, fields);
   // OR FAIL commits after its error. If that commit fails, SQLite keeps the text of the constraint.
   if (connection.failure.told && ending.code != SQLITE_OK) fields->set_result(ending.statement, ending.code);
   if (snapshot.admitted == Admitted::kStatement && (connection.failure.told || holds_on_any_rows(ending.code))) return;
   connection.activity.enter(Phase::kFreshens);
-  const bool confirmed = !snapshot.base_was_missed && boundary(0, [&] { return await_base(connection) ? 1 : 0; }) != 0;
+  const bool confirmed = !snapshot.lock_was_broken && boundary(0, [&] { return await_base(connection) ? 1 : 0; }) != 0;
   connection.activity.enter(Phase::kReads);
   if (confirmed) return;
   snapshot.base_failed = true;  // also if memory has run out

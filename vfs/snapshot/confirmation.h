@@ -12,6 +12,8 @@ namespace vfs {
 
 class ShimConnection;
 
+// Before the write lock is released. A COMMIT that has changed rows but no page must fail as any other, if it was overtaken.
+void check_unwritten_changes(ShimConnection& connection);
 // SQLite releases its write lock, and the transaction has committed nothing.
 void confirm_result(ShimConnection& connection);
 // For SQLITE_FCNTL_COMMIT_PHASETWO. Returns a SQLite code.

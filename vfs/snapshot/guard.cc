@@ -85,8 +85,16 @@ int before_page(ShimConnection& connection) {
 
 }  // namespace
 
+base::Error broken_lock_error(const ShimConnection& connection) {
+  return base::make_error(
+      base::Code::kLeaseLost,
+      "database " + connection.name +
+          ": the transaction has lost its write lock, to another writer or to a read of this process that could not "
+          "wait for the commit before it; nothing was written, run the transaction again");
+}
+
 base::Error base_failure(const ShimConnection& connection) {
-  if (connection.view.base_was_missed) return missed_base_error(connection.name);
+  if (connection.view.lock_was_broken) return broken_lock_error(connection);
   return base::make_error(base::Code::kLeaseLost, "database " + connection.name +
                                                       ": a transaction before this one has failed; nothing was "
                                                       "written, run the transaction again");

@@ -42,7 +42,7 @@ struct Snapshot {
   FrameNo own_frames = 0;            // of the transactions that the connection has committed on it
   bool saw_pending = false;          // SQLite has pages of layers that may still fail
   bool base_failed = false;          // and they did
-  bool base_was_missed = false;      // by a read that the transaction may have used (vfs/lock/early_holders.h)
+  bool lock_was_broken = false;      // another connection may have read another state for the transaction
   bool own_commit_failed = false;    // after SQLite had taken its frames as committed
   Admitted admitted = Admitted::kNobody;
 };
@@ -70,7 +70,8 @@ void admit_to_layers(ShimConnection& connection);
 bool await_base(ShimConnection& connection);
 // The transaction of the connection is committed.
 void note_commit(ShimConnection& connection, const Commit& commit, FrameNo frame);
-// The error of a transaction whose base has failed.
+base::Error broken_lock_error(const ShimConnection& connection);
+// The error of a transaction whose base has failed, or whose lock was broken.
 base::Error base_failure(const ShimConnection& connection);
 
 }  // namespace vfs

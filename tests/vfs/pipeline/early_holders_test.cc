@@ -78,6 +78,22 @@ TEST_F(ShimEarlyHolder, UnknownOutcome_EndsTheWaitAndTheHolder) {
   expect_sound();
 }
 
+// The holder stores what its snapshot has already, so SQLite writes no page.
+TEST_F(ShimEarlyHolder, OvertakenHolder_CannotCommitARowThatLooksUnchanged) {
+  const char* const store = "UPDATE account SET balance = 0; COMMIT";
+  for (Db* const db : {&holder, &connect("safe")})
+    for (const char* const end : {store, "SELECT * FROM account; COMMIT"}) {
+      ASSERT_EQ(first.exec("UPDATE account SET balance = 0"), SQLITE_OK);
+      EXPECT_EQ(db->exec(std::string("BEGIN IMMEDIATE;") + end), SQLITE_OK);
+      ASSERT_EQ(db->exec("BEGIN IMMEDIATE"), SQLITE_OK);
+      world.gate().foreign_commit("app.db", "UPDATE account SET balance = -1");
+      world.settle();
+      EXPECT_EQ(db->exec(end), end == store ? kLeaseLost : SQLITE_OK) << end;
+      EXPECT_EQ(db->rows(kBalance), "-1");
+    }
+  expect_sound();
+}
+
 TEST_F(ShimEarlyHolder, SelfContainedWrite_DelaysOnlyTheReadsOfItsHooks) {
   Db& db = connect();
   Db& second = connect();
