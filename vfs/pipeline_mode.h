@@ -10,7 +10,7 @@ namespace vfs {
 
 enum class PipelineMode : std::uint8_t {
   kOff,   // it waits for them, and has a log entry of its own
-  kSafe,  // it runs, and waits where it would see their changes
+  kSafe,  // a self-contained write runs; any other transaction waits
   kFull,  // it runs, and sees their changes
 };
 

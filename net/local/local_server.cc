@@ -44,13 +44,11 @@ void refuse_first_request(int fd, const base::Error& why) {
   ::close(fd);
 }
 
-// A write of libuv costs an epoll_ctl() and another turn of the loop, and the next writer of a database waits for both.
+// uv_write() costs an epoll_ctl() and another turn of the loop, and the next writer of a database waits for both.
 // Removes from `parts` what was sent. True: that was all.
-bool send_at_once(int fd, std::array<base::ByteView, 2>& parts) {
-  const auto piece = [](base::ByteView part) { return iovec{const_cast<std::byte*>(part.data()), part.size()}; };
-  std::array<iovec, 2> pieces = {piece(parts[0]), piece(parts[1])};
-  const msghdr message{.msg_iov = pieces.data(), .msg_iovlen = pieces.size()};
-  auto sent = static_cast<std::size_t>(std::max<ssize_t>(0, ::sendmsg(fd, &message, MSG_NOSIGNAL | MSG_DONTWAIT)));
+bool send_at_once(Stream& stream, std::array<base::ByteView, 2>& parts) {
+  const std::array<uv_buf_t, 2> buffers = {buffer_of(parts[0]), buffer_of(parts[1])};
+  auto sent = static_cast<std::size_t>(std::max(0, uv_try_write(stream.raw(), buffers.data(), buffers.size())));
   for (base::ByteView& part : parts) {
     const std::size_t count = std::min(sent, part.size());
     part = part.subspan(count);
@@ -185,7 +183,7 @@ class LocalServer::Impl::Client final : public Stream::Owner,
     if (stream_.closed()) return;
     const auto frame = std::make_shared<ReplyFrame>(frame_of(id, std::move(result)));
     std::array<base::ByteView, 2> parts = {frame->header, frame->payload};
-    if (!refused_ && stream_.unsent() == 0 && send_at_once(stream_.fd(), parts)) return;
+    if (!refused_ && send_at_once(stream_, parts)) return;
     if (stream_.unsent() + frame->payload.size() > kUnreadRepliesMax || stream_.write(parts, frame) != 0) end();
   }
 

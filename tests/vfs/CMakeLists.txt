@@ -18,7 +18,7 @@ hql_test(vfs
     shim_mmap_test.cc shim_wait_test.cc
     # the pipeline
     pipeline/group_test.cc pipeline/guard_test.cc pipeline/private_wal_test.cc pipeline/scene.cc pipeline/stress_test.cc pipeline/successor_test.cc
-    pipeline/write_lock_test.cc pipeline/call_finder_test.cc pipeline/early_holders_test.cc pipeline/self_contained_test.cc
+    pipeline/write_lock_test.cc pipeline/call_finder_test.cc pipeline/early_holders_test.cc pipeline/write_guess_test.cc pipeline/self_contained_test.cc
   DEPS shim_world vfs pages base
   LIBS PkgConfig::SQLITE
   SLOW FreshDatabase.View_WhileTransactions OwnerDied.LockedThroughout_ PowerCut.AtEachStageOfAWalRestart_ Recovery.TornUnsyncedTail_

@@ -230,14 +230,20 @@ int ConnectionLock::lock() {
     wait_.expect_sleep();
   }
   if (rc != SQLITE_OK) return rc;
+  sqlite3* const db = connection_.db;
+  const bool is_explicit = db != nullptr && (sqlite3_get_autocommit(db) == 0 || guess_.statement_begins());
+  if (!is_explicit && !connection_.is_executor())
+    rc = check_autocommit_write(connection_, guess_.statement_changes_rows());
+  if (rc != SQLITE_OK) {
+    drop_early();
+    return rc;
+  }
   if (pending_group_ != 0 && (connection_.view.admitted != Admitted::kNobody || is_fully_pipelined(connection_)))
     locals_->early.add(connection_, pending_group_);
   state_ = State::kWriting;
   connection_.activity.begin_work(guess_.statement_commits() ? Activity::EndedBy::kStatement
                                                              : Activity::EndedBy::kApplication);
-  sqlite3* const db = connection_.db;
-  if (db != nullptr && !connection_.is_executor())
-    locals_->locked(this, sqlite3_get_autocommit(db) == 0 || guess_.statement_begins());
+  if (db != nullptr && !connection_.is_executor()) locals_->locked(this, is_explicit);
   return SQLITE_OK;
 }
 
@@ -286,7 +292,7 @@ int lock_writer(ShimConnection& connection) {
   connection.failure.begin_transaction();
   if (connection.db != nullptr) connection.changes_before = sqlite3_total_changes(connection.db);
   if (!connection.is_executor()) forget_committed_error();
-  guard_earlier_wal_databases(connection);
+  guard_wal_databases(connection);
   return SQLITE_OK;
 }
 

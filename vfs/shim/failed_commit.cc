@@ -82,6 +82,19 @@ void note_ignored_failure(ShimConnection& connection, CommitCaller caller, int c
 
 }  // namespace
 
+int check_autocommit_write(ShimConnection& connection, bool changes_rows) {
+  CommitFailure& failure = connection.failure;
+  if (failure.rollback_failed && !failure.uses_autocommit)
+    return report(
+        &connection,
+        base::make_error(base::Code::kLostWrite,
+                         "database " + connection.name +
+                             ": a failed ROLLBACK has ended the last transaction (pipeline=full), so this write would "
+                             "commit by itself; nothing was written, send BEGIN first or open a new connection"));
+  failure.uses_autocommit = failure.uses_autocommit || changes_rows;
+  return SQLITE_OK;
+}
+
 int wal_code(ShimConnection& connection, int code) {
   // In a forked child the transaction is the parent's, which may still commit it.
   if (code == SQLITE_OK || !connection.lock.is_writing() || connection.node->inherited()) return code;

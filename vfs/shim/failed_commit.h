@@ -23,14 +23,20 @@ struct CommitFailure {
   std::optional<base::Error> cause;   // why the transaction, which is still open, cannot commit
   int repeats = 0;                    // of its commit
   std::optional<base::Error> untold;  // a failure that no call could report; the next lock call does
+  bool rollback_failed = false;       // and no write transaction has begun since
+  bool uses_autocommit = false;       // the connection has changed rows outside a transaction
 
   void begin_transaction() {
     told = false;
+    rollback_failed = false;
     cause.reset();
     repeats = 0;
   }
 };
 
+// Before a write outside a transaction. A driver that always keeps a transaction open (JDBC, Python's autocommit=False) sends no BEGIN
+// after a failed ROLLBACK. Its writes would then commit one by one, so they are refused. Returns a SQLite code.
+int check_autocommit_write(ShimConnection& connection, bool changes_rows);
 // Returns the code of an operation on the WAL, as SQLite must get it.
 int wal_code(ShimConnection& connection, int code);
 // The same where SQLite cannot keep the transaction open any more: after the first phase of its commit.

@@ -73,20 +73,22 @@ base::Error two_databases(const std::string& name, const std::string& other) {
 struct GuardedWal {
   sqlite3_io_methods methods;  // first, so that sqlite3_file::pMethods leads here
   const sqlite3_io_methods* original;
-  const sqlite3* db;  // only compared
-  bool is_earlier;    // than a replicated database, which may have changes that we do not know of yet
+  const sqlite3* db;            // only compared
+  bool is_earlier;              // than a replicated database, which may have changes that we do not know of yet
+  bool may_have_frames = true;  // of the open transaction
 
   static GuardedWal& of(sqlite3_file* file) {
     return *reinterpret_cast<GuardedWal*>(const_cast<sqlite3_io_methods*>(file->pMethods));
   }
   static int write(sqlite3_file* file, const void* data, int amount, sqlite3_int64 offset) noexcept {
     return boundary(SQLITE_IOERR_NOMEM, [&] {
-      const GuardedWal& guard = of(file);
+      GuardedWal& guard = of(file);
       for (ShimConnection* const writer : writers_of(guard.db, nullptr)) {
         if (writer->postponed == Postponed::kFrames) writer->postponed = Postponed::kRefused;
         if (guard.is_earlier || writer->postponed == Postponed::kRefused)
           return report(writer, two_databases(writer->name, "a plain database in WAL mode"));
       }
+      guard.may_have_frames = true;
       return guard.original->xWrite(file, data, amount, offset);
     });
   }
@@ -160,11 +162,16 @@ base::Status check_single_database(ShimConnection& connection) {
   return base::ok();
 }
 
-void guard_earlier_wal_databases(ShimConnection& connection) {
+void guard_wal_databases(ShimConnection& connection) {
   sqlite3* const db = connection.db;
+  if (!has_attached_database(db)) return;
+  bool is_earlier = true;
   for (int at = 0; const char* const schema = schema_name(db, at); ++at) {
-    if (connection_of(db, schema) == &connection) return;
-    if (GuardedWal* const guard = guard_wal(db, schema)) guard->is_earlier = true;
+    is_earlier = is_earlier && connection_of(db, schema) != &connection;
+    GuardedWal* const guard = guard_wal(db, schema);
+    if (guard == nullptr) continue;
+    guard->is_earlier = guard->is_earlier || is_earlier;
+    guard->may_have_frames = false;
   }
 }
 
@@ -207,6 +214,21 @@ bool follows_changed_database(const ShimConnection& connection) {
     if (other == &connection) break;
     if (other == nullptr && has_changes(db, schema)) return true;
   }
+  return false;
+}
+
+bool may_change_other_database(const ShimConnection& connection) {
+  sqlite3* const db = connection.db;
+  if (!has_attached_database(db)) return false;
+  if (connection_of(db, schema_name(db, 0)) != &connection) return true;  // an earlier schema has committed already
+  const auto may_change = [db](const char* schema) {
+    if (const ShimConnection* const other = connection_of(db, schema))
+      return other->capture.committed_frame() != 0 || other->postponed != Postponed::kNo;
+    const GuardedWal* const guard = guard_wal(db, schema);
+    return guard != nullptr ? guard->may_have_frames : has_changes(db, schema);
+  };
+  for (int at = kFirstAttached; const char* const schema = schema_name(db, at); ++at)
+    if (is_locked(db, schema) && may_change(schema)) return true;
   return false;
 }
 

@@ -22,7 +22,8 @@ bool has_attached_database(sqlite3* db);
 base::Status check_single_database(ShimConnection& connection);
 // The connection has got its write lock. SQLite would commit a plain WAL database with an earlier schema before it calls
 // our VFS again. So from now on, that database refuses its frames while a replicated one of the handle is locked.
-void guard_earlier_wal_databases(ShimConnection& connection);
+// Of a later one, we only note whether it gets frames.
+void guard_wal_databases(ShimConnection& connection);
 
 // When the commit frame of the connection has arrived.
 enum class CommitTime : std::uint8_t {
@@ -34,6 +35,8 @@ enum class CommitTime : std::uint8_t {
 base::Result<CommitTime> choose_commit_time(ShimConnection& connection);
 // Whether SQLite has ended the first phase in a database with changes before it comes to this one. That database takes no further statement.
 bool follows_changed_database(const ShimConnection& connection);
+// In the second phase of a commit. False: it is certain that no other database of the handle, except the temporary one, has changes.
+bool may_change_other_database(const ShimConnection& connection);
 // Whether the open transaction has changed a database file that is not replicated.
 bool changes_plain_file(sqlite3* db);
 

@@ -108,9 +108,9 @@ sqlite3_stmt* only_running_statement(sqlite3* db) {
 
 const char* first_word_of(sqlite3_stmt* statement) {
   const char* const sql = sqlite3_sql(statement);
-  std::string_view text = base::without_leading_space(sql != nullptr ? sql : "");
-  while (text.starts_with(';')) text = base::without_leading_space(text.substr(1));
-  return text.data();
+  const char* text = skip_space(sql != nullptr ? sql : "");
+  while (*text == ';') text = skip_space(text + 1);
+  return text;
 }
 
 bool has_reading_blob(sqlite3* db) {

@@ -57,16 +57,17 @@ void stop_open_readers(ShimConnection& connection) {
 void check_unwritten_changes(ShimConnection& connection) {
   sqlite3* const db = connection.db;
   if (db == nullptr || connection.failure.told || connection.capture.committed_frame() != 0 ||
-      connection.is_executor() || sqlite3_total_changes(db) == connection.changes_before || has_attached_database(db))
+      connection.is_executor() || sqlite3_total_changes(db) == connection.changes_before)
     return;
   const CommitCaller caller = commit_caller(db);
   if (caller != CommitCaller::kCommit && caller != CommitCaller::kRelease) return;
   const NodeUse use(*connection.node);
   const auto is_overtaken = [&] {
+    if (may_change_other_database(connection)) return 0;  // the changed rows may be there, and committed
     const base::Result<Tip> tip = connection.database->tip(connection);
     return (tip ? tip->digest != connection.tip.digest : is_busy(tip.error())) ? 1 : 0;
   };
-  if (use && boundary(1, is_overtaken) != 0) connection.view.lock_was_broken = true;
+  if (use && boundary(has_attached_database(db) ? 0 : 1, is_overtaken) != 0) connection.view.lock_was_broken = true;
 }
 
 void confirm_result(ShimConnection& connection) {
@@ -85,6 +86,7 @@ void confirm_result(ShimConnection& connection) {
   stop_open_readers(connection);
   if (connection.failure.told) return;  // its statement or its commit has said so
   if (ending.statement != nullptr && !holds_on_any_rows(ending.code)) {
+    connection.failure.rollback_failed = ending.code == SQLITE_OK;
     fields->set_result(ending.statement, SQLITE_BUSY_RECOVERY);  // in case the report runs out of memory
     return fields->set_result(ending.statement, refuse_commit(connection, base_failure(connection)));
   }
@@ -99,6 +101,14 @@ void confirm_result(ShimConnection& connection) {
 int confirm_empty_commit(ShimConnection& connection) {
   const Snapshot& snapshot = connection.view;
   if (!snapshot.own_commit_failed && !(snapshot.base_failed && connection.failure.untold)) return SQLITE_OK;
+  // No call tells the VFS of an ATTACH inside a transaction. Behind a super-journal SQLite ignores this code, so `untold` stays.
+  if (snapshot.admitted != Admitted::kStatement && !snapshot.own_commit_failed && may_change_other_database(connection))
+    return refuse_commit(
+        connection,
+        base::make_error(base::Code::kUnknownOutcome,
+                         "database " + connection.name +
+                             ": the transaction has seen one that then failed (pipeline=full), and its changes to an "
+                             "attached database may be committed; check that database, and attach it before BEGIN"));
   connection.failure.untold.reset();
   return final_commit_code(connection, refuse_commit(connection, base_failure(connection)));
 }

@@ -11,6 +11,7 @@
 #include "vfs/pipeline/transaction.h"
 #include "vfs/shim/other_databases.h"
 #include "vfs/shim/running_statement.h"
+#include "vfs/snapshot/call_finder.h"
 
 namespace vfs {
 namespace {
@@ -44,10 +45,7 @@ Running find_running(sqlite3* db, bool thorough) {
 }
 
 // The statement behind a blob handle has no text.
-const char* text_of(sqlite3_stmt* statement) {
-  const char* const sql = statement != nullptr ? sqlite3_sql(statement) : nullptr;
-  return sql != nullptr ? skip_space(sql) : "";
-}
+const char* text_of(sqlite3_stmt* statement) { return statement != nullptr ? first_word_of(statement) : ""; }
 
 // SQLite calls these statements writers also when they take no write lock.
 bool may_only_read(const char* sql) {
@@ -58,13 +56,13 @@ bool may_only_read(const char* sql) {
 // A statement with RETURNING can stay on a row, and any statement at another database that is busy.
 // Another unfinished writer keeps the transaction open.
 bool commits_in_one_step(sqlite3* db, const Running& running) {
-  constexpr std::array<std::string_view, 10> kVerbs = {"INSERT", "UPDATE", "DELETE", "REPLACE", "WITH",
-                                                       "CREATE", "DROP",   "ALTER",  "REINDEX", "ANALYZE"};
+  constexpr std::array<std::string_view, 5> kOtherVerbs = {"CREATE", "DROP", "ALTER", "REINDEX", "ANALYZE"};
   if (running.writers != 1 || sqlite3_column_count(running.writer) != 0) return false;
   const char* const sql = text_of(running.writer);
   if (sqlite3_get_autocommit(db) == 0) return begins_with(sql, "VACUUM");  // it has run a BEGIN of its own
+  const auto is_first = [sql](std::string_view verb) { return begins_with(sql, verb); };
   return !has_attached_database(db) &&
-         std::any_of(kVerbs.begin(), kVerbs.end(), [sql](std::string_view verb) { return begins_with(sql, verb); });
+         (changes_rows(sql) || std::any_of(kOtherVerbs.begin(), kOtherVerbs.end(), is_first));
 }
 
 }  // namespace
@@ -74,7 +72,12 @@ bool WriteGuess::knows(std::size_t text) const { return std::find(texts_.begin()
 void WriteGuess::look_at(sqlite3_stmt* statement) {
   const char* const sql = text_of(statement);
   text_ = std::hash<std::string_view>()(sql);
+  note_verb(sql);
+}
+
+void WriteGuess::note_verb(const char* sql) {
   begins_ = begins_with(sql, "BEGIN");
+  changes_rows_ = changes_rows(sql);
 }
 
 bool WriteGuess::is_retried(sqlite3* db) const {
@@ -95,7 +98,9 @@ bool WriteGuess::statement_writes(sqlite3* db) {
 }
 
 void WriteGuess::note_upgrade(sqlite3* db) {
-  commits_ = sqlite3_get_autocommit(db) != 0 && commits_in_one_step(db, find_running(db, true));
+  const Running running = sqlite3_get_autocommit(db) != 0 ? find_running(db, true) : Running{};
+  note_verb(text_of(running.writer));
+  commits_ = commits_in_one_step(db, running);
 }
 
 bool WriteGuess::note_statement(sqlite3* db) {

@@ -47,6 +47,8 @@ class WriteGuess {
   void note_busy() { retried_ = text_; }
   // Whether the statement that asks is BEGIN.
   [[nodiscard]] bool statement_begins() const { return begins_; }
+  // In autocommit mode: whether it is INSERT, UPDATE or DELETE.
+  [[nodiscard]] bool statement_changes_rows() const { return changes_rows_; }
   // Whether the transaction ends inside the call of sqlite3_step() that asks.
   [[nodiscard]] bool statement_commits() const { return commits_; }
 
@@ -56,6 +58,7 @@ class WriteGuess {
   void expect(int readers);
   [[nodiscard]] bool knows(std::size_t text) const;
   void look_at(sqlite3_stmt* statement);
+  void note_verb(const char* sql);
 
   std::atomic<int>& shared_;
   int expected_;             // so many transactions may only read before we expect no write any more
@@ -64,6 +67,7 @@ class WriteGuess {
   bool wrote_last_ = false;  // on the snapshot before
   bool contended_ = false;   // a write was refused, and the writes since then were all expected
   bool begins_ = false;
+  bool changes_rows_ = false;
   bool commits_ = false;
   sqlite3_stmt* found_ = nullptr;
   std::size_t text_ = 0;  // hash of the statement that asks

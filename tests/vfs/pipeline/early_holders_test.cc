@@ -94,6 +94,24 @@ TEST_F(ShimEarlyHolder, OvertakenHolder_CannotCommitARowThatLooksUnchanged) {
   expect_sound();
 }
 
+TEST_F(ShimEarlyHolder, OvertakenHolderWithAnAttachedDatabase_FailsUnlessItsChangesAreThere) {
+  for (const char* const attach : {"ATTACH ':memory:' AS side", "ATTACH 'file:journal.db?vfs=unix' AS side",
+                                   "ATTACH 'file:wal.db?vfs=unix' AS side; PRAGMA side.journal_mode = wal"}) {
+    Db& db = connect();
+    ASSERT_EQ(db.exec(std::string(attach) + "; CREATE TABLE side.log(a)"), SQLITE_OK);
+    for (const bool is_there : {false, true, false}) {
+      ASSERT_EQ(first.exec("UPDATE account SET balance = 0"), SQLITE_OK);
+      ASSERT_EQ(db.exec("BEGIN IMMEDIATE"), SQLITE_OK);
+      world.gate().foreign_commit("app.db", "UPDATE account SET balance = -1");
+      world.settle();
+      ASSERT_EQ(db.exec(is_there ? "INSERT INTO log VALUES (1)" : "UPDATE account SET balance = 0"), SQLITE_OK);
+      EXPECT_EQ(db.exec("COMMIT"), is_there ? SQLITE_OK : kLeaseLost) << attach;
+    }
+    EXPECT_EQ(db.rows("SELECT count(*) FROM log"), "1");
+  }
+  expect_sound();
+}
+
 TEST_F(ShimEarlyHolder, SelfContainedWrite_DelaysOnlyTheReadsOfItsHooks) {
   Db& db = connect();
   Db& second = connect();

@@ -181,6 +181,42 @@ TEST_F(ShimSelfContained, FullWithAnAttachedDatabase_CopiesNoPendingRow) {
   expect_sound();
 }
 
+TEST_F(ShimSelfContained, AttachInsideAFailedTransaction_NeverAsksForASecondCopy) {
+  const std::string attach = "ATTACH 'file:copy.db?vfs=unix' AS copy;";
+  Db& other = connect();
+  ASSERT_EQ(other.exec(attach + "PRAGMA copy.journal_mode = wal; CREATE TABLE copy.seen(a)"), SQLITE_OK);
+  const std::string begin = "BEGIN IMMEDIATE;" + attach;
+  const std::string copy = begin + "INSERT INTO seen SELECT count(*) FROM item; COMMIT";
+  EXPECT_EQ(behind_ghost(connect("full"), begin + "SELECT * FROM item, seen; COMMIT", Fate::kFails).code, kLeaseLost);
+  EXPECT_EQ(behind_ghost(connect("full"), copy, Fate::kCommits).code, SQLITE_OK);
+  EXPECT_EQ(behind_ghost(connect("full"), copy, Fate::kFails).code, base::extended_code(base::Code::kUnknownOutcome));
+  EXPECT_EQ(other.rows("SELECT count(*) FROM seen"), "2");
+  expect_sound();
+}
+
+TEST_F(ShimSelfContained, FailedRollback_LetsNoDriverFallIntoAutocommit) {
+  const char* const look = "BEGIN IMMEDIATE; SELECT * FROM item; ROLLBACK";
+  const std::string insert = "INSERT INTO other VALUES (1);";
+  for (const std::string begin : {"BEGIN;", "BEGIN IMMEDIATE;"}) {
+    Db& db = connect("full");
+    ASSERT_EQ(db.exec("CREATE TABLE setup(a); DROP TABLE setup; BEGIN; DELETE FROM other; COMMIT"), SQLITE_OK);
+    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, kLeaseLost);
+    EXPECT_EQ(db.exec(insert), kLostWrite);
+    EXPECT_EQ(db.exec(insert), kLostWrite);
+    EXPECT_EQ(first.exec(kRestock), SQLITE_OK);
+    EXPECT_EQ(db.rows("SELECT count(*) FROM other"), "0");
+    EXPECT_EQ(db.exec(begin + insert + "COMMIT"), SQLITE_OK);
+    EXPECT_EQ(db.exec(insert), SQLITE_OK);
+    // Now the program is known to write outside transactions.
+    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, kLeaseLost);
+    EXPECT_EQ(db.exec(insert), SQLITE_OK);
+  }
+  Db& db = connect("full");
+  ASSERT_EQ(behind_ghost(db, look, Fate::kCommits).code, SQLITE_OK);
+  EXPECT_EQ(db.exec(insert), SQLITE_OK);
+  expect_sound();
+}
+
 TEST_F(ShimSelfContained, SqliteThatFailsTheSelfTest_WaitsOrTellsTheNextStatement) {
   ASSERT_TRUE(base::arm_faults("shim.fields:eio"));
   EXPECT_EQ(behind_ghost(connect(), kSecondGhost, Fate::kFails).code, SQLITE_OK);
