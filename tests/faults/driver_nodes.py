@@ -136,6 +136,8 @@ class AimingNemesis(Nemesis):
     """Only one transaction is open at a time, and briefly. So before each fault one program begins a slow one, and the fault prefers its node."""
 
     RANDOM_KINDS = (*KINDS, *2 * FAIL_COMMITS)
+    # With lost_write=exit, the owner of a node may end after a fault. DriverClient and check_logs() judge every such end.
+    TRANSIENT_ERRORS = (*Nemesis.TRANSIENT_ERRORS, "HQL_NOT_STARTED")
 
     def __init__(self, nodes, rng):
         super().__init__(nodes, None, rng)

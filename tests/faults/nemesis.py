@@ -40,6 +40,7 @@ class Fault:
 
 class Nemesis:
     RANDOM_KINDS = (*KINDS, *3 * ["lose_quorum"])
+    TRANSIENT_ERRORS = tuple(DOCUMENTED.values())
 
     def __init__(self, nodes, follower, rng):
         self.nodes, self.rng, self.links, self.clock, self.report = nodes, rng, nodes.links, nodes.clock, nodes.report
@@ -279,7 +280,7 @@ class Nemesis:
         """Repeats an idempotent statement while there is no leader or its outcome is unknown."""
         deadline = time.monotonic() + 2 * PATIENCE
         while (done := node.server.run("exec", *words, sql, check=False)).returncode != 0:
-            documented = any(name in done.stderr for name in DOCUMENTED.values())
+            documented = any(name in done.stderr for name in self.TRANSIENT_ERRORS)
             assert documented and time.monotonic() < deadline, f"{sql} on node {node.id}: {done.stderr}"
         return done.stdout
 
