@@ -20,6 +20,13 @@ using base::NodeId;
 constexpr std::int64_t kRates[] = {910'000, 1'000'000, 1'090'000};
 constexpr std::uint64_t kFaultKinds = 14;
 
+bool may_be_only_voter(Cluster& cluster, base::NodeId id) {
+  if (!cluster.up(id)) return true;
+  const auto members = cluster.node(id)->status().members;
+  return std::none_of(members.begin(), members.end(),
+                      [id](const node::MemberStatus& each) { return each.id != id && each.role == "voter"; });
+}
+
 }  // namespace
 
 void ReaderWork::after(Micros delay, base::Task task) {
@@ -237,7 +244,9 @@ void ReaderWork::kill(NodeId id, Micros time) {
 void ReaderWork::reconfigure(int lease_ms) {
   const std::optional<int> choices[] = {std::nullopt, std::nullopt, 50, lease_ms / 2 + 25, lease_ms + 100};
   const NodeId id = any_node();
-  const std::optional<int> choice = choices[random_.below(std::size(choices))];
+  std::optional<int> choice = choices[random_.below(std::size(choices))];
+  // An earlier release that elects itself knows of no long lease. docs/operations/upgrade.md demands a pause before that start.
+  if (!choice && may_be_only_voter(cluster_, id)) choice = 50;
   cluster_.log("storm: node " + std::to_string(id.value) + " gets lease time " + std::to_string(choice.value_or(0)));
   reconfigures_ = true;
   cluster_.set_read_lease(id, choice);
