@@ -20,9 +20,11 @@ using base::NodeId;
 constexpr std::int64_t kRates[] = {910'000, 1'000'000, 1'090'000};
 constexpr std::uint64_t kFaultKinds = 14;
 
-bool may_be_only_voter(Cluster& cluster, base::NodeId id) {
-  if (!cluster.up(id)) return true;
-  const auto members = cluster.node(id)->status().members;
+// For a node that is down, the leader's members decide.
+bool may_be_only_voter(Cluster& cluster, NodeId id) {
+  const NodeId asked = cluster.up(id) ? id : cluster.leader();
+  if (!asked) return true;
+  const auto members = cluster.node(asked)->status().members;
   return std::none_of(members.begin(), members.end(),
                       [id](const node::MemberStatus& each) { return each.id != id && each.role == "voter"; });
 }

@@ -284,21 +284,25 @@ Status SimDisk::do_remove(const LifePtr& life, const std::string& path) {
 }
 
 Status SimDisk::do_rename(const LifePtr& life, const std::string& from, const std::string& to) {
-  // What a crash does to a rename between directories is not modelled; only a folder with files of others needs one.
-  CHECK(parent_of(from) == parent_of(to));
   HQL_ASSIGN(verdict, begin(life, DiskOp::kRename, from + " to " + to, 0));
   const auto found = live_.find(from);
   if (found == live_.end()) return not_found("rename", from);
   const Inode inode = found->second;
   if (is_dir(to)) return make_error(Code::kIo, "rename " + from + " to " + to + ": Is a directory");
+  const auto count_as_synced = [this](const auto& matches) {
+    for (const Pending& change : pending_)
+      if (matches(change)) apply(durable_, change);
+    std::erase_if(pending_, matches);
+  };
   if (!inode) {
     // What a crash does to names that were not synced when their directory was renamed is not modelled: they count as synced.
-    const auto inside = [&](const Pending& change) { return change.dir == from || change.dir.starts_with(from + "/"); };
-    for (const Pending& change : pending_)
-      if (inside(change)) apply(durable_, change);
-    std::erase_if(pending_, inside);
+    count_as_synced([&](const Pending& change) { return change.dir == from || change.dir.starts_with(from + "/"); });
   }
   if (from != to) change_names({parent_of(to), from, to, inode});
+  // Nor is a crash that undoes a rename between directories. A quarantine needs such renames to leave `db/@snapshot` in its place.
+  if (parent_of(from) != parent_of(to))
+    count_as_synced(
+        [&](const Pending& change) { return change.dir == parent_of(from) || change.dir == parent_of(to); });
   return finish(verdict);
 }
 
