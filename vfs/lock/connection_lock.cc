@@ -167,6 +167,7 @@ std::optional<Tip> ConnectionLock::before_read() {
     if (check_single_database(connection_)) early_refusal_ = acquire(locals_->has_explicit_holder() ? 0 : kPatience);
     if (is_early()) tip = std::move(connection_.tip);
   } else if (is_explicit) {
+    connection_.failure.rollback_failed = false;
     if (guess_.transaction_writes() && !(tip = reserve())) guess_.give_up();
     if (!tip) catch_up(connection_);
   }

@@ -23,7 +23,7 @@ struct CommitFailure {
   std::optional<base::Error> cause;   // why the transaction, which is still open, cannot commit
   int repeats = 0;                    // of its commit
   std::optional<base::Error> untold;  // a failure that no call could report; the next lock call does
-  bool rollback_failed = false;       // and no write transaction has begun since
+  bool rollback_failed = false;       // and no transaction has begun since
   bool uses_autocommit = false;       // the connection has changed rows outside a transaction
 
   void begin_transaction() {

@@ -211,6 +211,9 @@ TEST_F(ShimSelfContained, FailedRollback_LetsNoDriverFallIntoAutocommit) {
     ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, kLeaseLost);
     EXPECT_EQ(db.exec(insert), SQLITE_OK);
   }
+  Db& reader = connect("full");
+  ASSERT_EQ(behind_ghost(reader, look, Fate::kFails).code, kLeaseLost);
+  EXPECT_EQ(reader.exec("BEGIN; SELECT * FROM other; COMMIT;" + insert), SQLITE_OK);
   Db& db = connect("full");
   ASSERT_EQ(behind_ghost(db, look, Fate::kCommits).code, SQLITE_OK);
   EXPECT_EQ(db.exec(insert), SQLITE_OK);
