@@ -44,19 +44,6 @@ void refuse_first_request(int fd, const base::Error& why) {
   ::close(fd);
 }
 
-// uv_write() costs an epoll_ctl() and another turn of the loop, and the next writer of a database waits for both.
-// Removes from `parts` what was sent. True: that was all.
-bool send_at_once(Stream& stream, std::array<base::ByteView, 2>& parts) {
-  const std::array<uv_buf_t, 2> buffers = {buffer_of(parts[0]), buffer_of(parts[1])};
-  auto sent = static_cast<std::size_t>(std::max(0, uv_try_write(stream.raw(), buffers.data(), buffers.size())));
-  for (base::ByteView& part : parts) {
-    const std::size_t count = std::min(sent, part.size());
-    part = part.subspan(count);
-    sent -= count;
-  }
-  return parts[0].empty() && parts[1].empty();
-}
-
 }  // namespace
 
 class LocalServer::Impl : public std::enable_shared_from_this<LocalServer::Impl> {
@@ -182,8 +169,7 @@ class LocalServer::Impl::Client final : public Stream::Owner,
   void answer(std::uint64_t id, base::Result<base::Bytes> result) {
     if (stream_.closed()) return;
     const auto frame = std::make_shared<ReplyFrame>(frame_of(id, std::move(result)));
-    std::array<base::ByteView, 2> parts = {frame->header, frame->payload};
-    if (!refused_ && send_at_once(stream_, parts)) return;
+    const std::array<base::ByteView, 2> parts = {frame->header, frame->payload};
     if (stream_.unsent() + frame->payload.size() > kUnreadRepliesMax || stream_.write(parts, frame) != 0) end();
   }
 
