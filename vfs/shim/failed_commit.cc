@@ -84,7 +84,7 @@ void note_ignored_failure(ShimConnection& connection, CommitCaller caller, int c
 
 int check_autocommit_write(ShimConnection& connection, bool changes_rows) {
   CommitFailure& failure = connection.failure;
-  if (failure.rollback_failed && !failure.uses_autocommit)
+  if (failure.keeps_open && failure.rollback_failed && !failure.uses_autocommit)
     return report(
         &connection,
         base::make_error(base::Code::kLostWrite,

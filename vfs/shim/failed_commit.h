@@ -35,7 +35,8 @@ struct CommitFailure {
 };
 
 // Before a write outside a transaction. A driver that always keeps a transaction open (JDBC, Python's autocommit=False) sends no BEGIN
-// after a failed ROLLBACK. Its writes would then commit one by one, so they are refused. Returns a SQLite code.
+// after a failed ROLLBACK. Its writes would then commit one by one, so they are refused. Such a driver needs failed_commit=open;
+// without that, nothing is refused. Returns a SQLite code.
 int check_autocommit_write(ShimConnection& connection, bool changes_rows);
 // Returns the code of an operation on the WAL, as SQLite must get it.
 int wal_code(ShimConnection& connection, int code);

@@ -194,13 +194,13 @@ TEST_F(ShimSelfContained, AttachInsideAFailedTransaction_NeverAsksForASecondCopy
   expect_sound();
 }
 
-TEST_F(ShimSelfContained, FailedRollback_LetsNoDriverFallIntoAutocommit) {
+TEST_F(ShimSelfContained, FailedRollback_RefusesAutocommitWritesIfTheDriverMayExpectATransaction) {
   const char* const look = "BEGIN IMMEDIATE; SELECT * FROM item; ROLLBACK";
   const std::string insert = "INSERT INTO other VALUES (1);";
   for (const std::string begin : {"BEGIN;", "BEGIN IMMEDIATE;"}) {
-    Db& db = connect("full");
+    Db& db = connect("full&failed_commit=open");
     ASSERT_EQ(db.exec("CREATE TABLE setup(a); DROP TABLE setup; BEGIN; DELETE FROM other; COMMIT"), SQLITE_OK);
-    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, kLeaseLost);
+    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
     EXPECT_EQ(db.exec(insert), kLostWrite);
     EXPECT_EQ(db.exec(insert), kLostWrite);
     EXPECT_EQ(first.exec(kRestock), SQLITE_OK);
@@ -208,13 +208,16 @@ TEST_F(ShimSelfContained, FailedRollback_LetsNoDriverFallIntoAutocommit) {
     EXPECT_EQ(db.exec(begin + insert + "COMMIT"), SQLITE_OK);
     EXPECT_EQ(db.exec(insert), SQLITE_OK);
     // Now the program is known to write outside transactions.
-    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, kLeaseLost);
+    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
     EXPECT_EQ(db.exec(insert), SQLITE_OK);
   }
-  Db& reader = connect("full");
-  ASSERT_EQ(behind_ghost(reader, look, Fate::kFails).code, kLeaseLost);
+  Db& aware = connect("full&failed_commit=rollback");
+  ASSERT_EQ(behind_ghost(aware, look, Fate::kFails).code, kLeaseLost);
+  EXPECT_EQ(aware.exec(insert), SQLITE_OK);
+  Db& reader = connect("full&failed_commit=open");
+  ASSERT_EQ(behind_ghost(reader, look, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
   EXPECT_EQ(reader.exec("BEGIN; SELECT * FROM other; COMMIT;" + insert), SQLITE_OK);
-  Db& db = connect("full");
+  Db& db = connect("full&failed_commit=open");
   ASSERT_EQ(behind_ghost(db, look, Fate::kCommits).code, SQLITE_OK);
   EXPECT_EQ(db.exec(insert), SQLITE_OK);
   expect_sound();
