@@ -66,8 +66,8 @@ class Line final : public vfs::OwnerLine {
     turn->tip.ticket = vfs::activity_id(turn->ticket);
     return std::move(turn->tip);
   }
-  Result<vfs::Tip> tip() override {
-    HQL_ASSIGN(reply, ask_owner({.op = rpc::Op::kTip, .text = database_}, kEndMs));
+  Result<vfs::Tip> tip(const GiveUp& give_up) override {
+    HQL_ASSIGN(reply, ask_owner({.op = rpc::Op::kTip, .text = database_}, kEndMs, give_up));
     HQL_ASSIGN(turn, rpc::decode_turn(reply));
     return std::move(turn.tip);
   }

@@ -94,7 +94,7 @@ class DatabaseImpl final : public Database, private InternalHooks {
   base::Status attach(Connection& connection) override;
   void detach(Connection& connection) override;
   base::Result<Tip> lock(Connection& connection, const LockRequest& request, const LockWait& wait) override;
-  base::Result<Tip> tip(Connection& /*connection*/) override { return current_tip(); }
+  base::Result<Tip> tip(Connection& /*connection*/, const GiveUp& /*give_up*/) override { return current_tip(); }
   void unlock(Connection& connection) override;
   bool await_group(Connection& connection, std::uint64_t group, base::Micros deadline, const GiveUp& give_up) override;
   Commit commit(Connection& connection, Change change, const GiveUp& give_up) override;

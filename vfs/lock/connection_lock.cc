@@ -305,6 +305,7 @@ void unlock_writer(ShimConnection& connection) {
     return;
   }
   check_unwritten_changes(connection);
+  if (connection.capture.committed_frame() == 0) find_published_header(connection);
   connection.lock.release();  // first: others need not wait while this one waits for its base
   static_cast<void>(boundary(0, [&] {
     end_transaction(connection);

@@ -28,6 +28,7 @@ class ConnectionLock {
       : connection_(connection), locals_(std::move(locals)), guess_(locals_->expected) {}
 
   // The lock is taken, and SQLite is expected to ask for its own write lock next.
+  [[nodiscard]] bool is_reserved() const { return state_ == State::kReserved; }
   [[nodiscard]] bool is_early() const { return state_ == State::kEarly; }
   // SQLite has its write lock.
   [[nodiscard]] bool is_writing() const { return state_ == State::kWriting; }

@@ -30,7 +30,7 @@ class OwnerLine {
   virtual ~OwnerLine() = default;
   // As in ShimDatabase.
   virtual base::Result<Tip> lock(base::DatabaseId db, const LockRequest& request, const LockWait& wait) = 0;
-  virtual base::Result<Tip> tip() = 0;
+  virtual base::Result<Tip> tip(const ShimDatabase::GiveUp& give_up) = 0;
   virtual void unlock() = 0;
   virtual bool await_group(std::uint64_t group, base::Micros deadline) = 0;
   virtual Commit commit(const Change& change) = 0;

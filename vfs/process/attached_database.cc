@@ -43,7 +43,9 @@ base::Result<Tip> AttachedDatabase::lock(Connection& connection, const LockReque
   return tip;
 }
 
-base::Result<Tip> AttachedDatabase::tip(Connection& connection) { return line_of(connection).tip(); }
+base::Result<Tip> AttachedDatabase::tip(Connection& connection, const GiveUp& give_up) {
+  return line_of(connection).tip(give_up);
+}
 
 void AttachedDatabase::unlock(Connection& connection) { line_of(connection).unlock(); }
 

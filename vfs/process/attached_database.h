@@ -23,7 +23,7 @@ class AttachedDatabase final : public ShimDatabase {
     return owner_.checkpoint(params_.name, mode, deadline);
   }
   base::Result<Tip> lock(Connection& connection, const LockRequest& request, const LockWait& wait) override;
-  base::Result<Tip> tip(Connection& connection) override;
+  base::Result<Tip> tip(Connection& connection, const GiveUp& give_up) override;
   void unlock(Connection& connection) override;
   // The owner answers these two in time, so `give_up` is not asked.
   bool await_group(Connection& connection, std::uint64_t group, base::Micros deadline, const GiveUp& give_up) override;

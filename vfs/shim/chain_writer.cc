@@ -70,7 +70,7 @@ base::Status ChainWriter::send_part() {
     HQL_TRY(fits_on_disk(connection_));
     // No entry may come between the parts and their parent (R15). One that was proposed again has another lease.
     if (!connection_.view.layers.empty()) {
-      const auto tip = await_base(connection_) ? connection_.database->tip(connection_) : base_failure(connection_);
+      const auto tip = await_base(connection_) ? connection_.database->tip(connection_, {}) : base_failure(connection_);
       if (!tip) return tip.error();
       connection_.tip.grant = tip->grant;
     }

@@ -88,8 +88,8 @@ class ShimDatabase {
   // The write lock or a reservation, with the lease. With the lock, Connection::doom may be called, under the database's mutex.
   // kBusy: others write; kInterrupted: `give_up`; errors of the lease.
   virtual base::Result<Tip> lock(Connection& connection, const LockRequest& request, const LockWait& wait) = 0;
-  // The tip again, because the files have changed.
-  virtual base::Result<Tip> tip(Connection& connection) = 0;
+  // The tip again, because the files have changed. After `give_up`, which may be empty, the lock is lost.
+  virtual base::Result<Tip> tip(Connection& connection, const GiveUp& give_up) = 0;
   // Ends the lock without a commit, or the reservation. Idempotent.
   virtual void unlock(Connection& connection) = 0;
   // Waits for a pending group. False: it has failed, or that is not known.

@@ -233,6 +233,7 @@ int begin_read(ShimConnection& connection) {
 }
 
 void end_read(ShimConnection& connection) {
+  if (connection.lock.is_reserved()) find_published_header(connection);
   close_snapshot(connection);
   connection.lock.after_read();
   connection.activity.end_snapshot();

@@ -64,7 +64,7 @@ void check_unwritten_changes(ShimConnection& connection) {
   const NodeUse use(*connection.node);
   const auto is_overtaken = [&] {
     if (may_change_other_database(connection)) return 0;  // the changed rows may be there, and committed
-    const base::Result<Tip> tip = connection.database->tip(connection);
+    const base::Result<Tip> tip = connection.database->tip(connection, {});
     return (tip ? tip->digest != connection.tip.digest : is_busy(tip.error())) ? 1 : 0;
   };
   if (use && boundary(has_attached_database(db) ? 0 : 1, is_overtaken) != 0) connection.view.lock_was_broken = true;

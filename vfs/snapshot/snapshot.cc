@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "base/os/posix_env.h"
+#include "vfs/boundary.h"
 #include "vfs/shim/last_error.h"
 #include "vfs/shim/shim_connection.h"
 
@@ -36,7 +38,7 @@ int pin_under(ShimConnection& connection, std::optional<Tip>& tip) {
     const int rc = pin_files(connection);
     if (rc != SQLITE_OK || !tip || !tip->header || *tip->header == connection.pin.header()) return rc;
     pause_after(attempts);
-    auto again = connection.database->tip(connection);
+    auto again = connection.database->tip(connection, {});
     if (!again || attempts == kTipsMax) {
       tip.reset();
       return rc;
@@ -92,6 +94,21 @@ int open_snapshot(ShimConnection& connection, std::optional<Tip> tip) {
     connection.lock.drop_early();
   }
   return SQLITE_OK;
+}
+
+void find_published_header(ShimConnection& connection) {
+  Snapshot& snapshot = connection.view;
+  if (snapshot.layers.empty() || snapshot.committed_layers != snapshot.layers.size() || snapshot.state.header ||
+      !snapshot.state.digest || connection.lock.is_passed_on())
+    return;
+  const NodeUse use(*connection.node);
+  if (!use) return;
+  static_cast<void>(boundary(0, [&] {
+    const auto stalls = [until = base::now() + kStall] { return base::now() >= until; };
+    const base::Result<Tip> tip = connection.database->tip(connection, stalls);
+    if (tip && tip->digest == snapshot.state.digest) snapshot.state = name_of(*tip, tip->header);
+    return 0;
+  }));
 }
 
 void close_snapshot(ShimConnection& connection) {

@@ -51,6 +51,9 @@ struct Snapshot {
 int await_header(ShimConnection& connection);
 // On `tip` if there is one and it is still to be had, otherwise on the files as they are. Returns a SQLite code.
 int open_snapshot(ShimConnection& connection, std::optional<Tip> tip);
+// Before a lock or reservation ends without a commit. A snapshot that has waited for its layers is known only by its digest.
+// With its header, the next read keeps the page cache and PRAGMA data_version.
+void find_published_header(ShimConnection& connection);
 void close_snapshot(ShimConnection& connection);
 // Whether a transaction on the snapshot can follow `tip`.
 bool is_at(ShimConnection& connection, const Tip& tip);

@@ -44,6 +44,32 @@ TEST_F(ShimPrivateWal, LoneWriter_KeepsItsCacheAndItsDataVersion) {
   EXPECT_NE(first.rows("PRAGMA data_version"), version);
 }
 
+TEST_F(ShimPrivateWal, TransactionThatWaitedAndCommitsNothing_ChangesItsDataVersionOnlyIfOvertaken) {
+  for (const std::string begin : {"BEGIN IMMEDIATE", "BEGIN; SELECT * FROM cold"})
+    for (const char* const end : {"COMMIT", "ROLLBACK"})
+      for (const bool is_overtaken : {false, true}) {
+        SCOPED_TRACE(begin + "; " + end);
+        Db& db = connect();
+        // So the next deferred transaction reserves the lock.
+        ASSERT_EQ(db.exec("BEGIN; SELECT * FROM cold; INSERT INTO cold VALUES (1); COMMIT"), SQLITE_OK);
+        Job& base = in_flight(kInsert);
+        const auto waits = commit_waits();
+        Job& job = start([&] { return run(db, begin); });
+        ASSERT_TRUE(eventually([&] { return commit_waits() != waits; }));
+        decide(Fate::kCommits);
+        ASSERT_EQ(base.answer().code, SQLITE_OK);
+        ASSERT_EQ(job.answer().code, SQLITE_OK);
+        const std::string version = db.rows("PRAGMA data_version");
+        const std::string count = db.rows("SELECT count(*) FROM t");
+        if (is_overtaken) world.gate().foreign_commit("app.db", kInsert);
+        world.settle();
+        ASSERT_EQ(db.exec(end), SQLITE_OK);
+        const std::string newest = first.rows("SELECT count(*) FROM t");
+        EXPECT_EQ(db.rows("PRAGMA data_version") == version, count == newest);
+        EXPECT_EQ(db.rows("SELECT count(*) FROM t"), newest);
+      }
+}
+
 // Its cache has the state in the middle of the entry.
 TEST_F(ShimPrivateWal, MemberOfAGroup_ThenSeesTheLaterMembers) {
   Db& early = writer(kInsert);

@@ -31,6 +31,8 @@ class Allowed:
 ALLOWED = (
     Allowed("data_version may stay the same if other connections changed no content, as with a TRUNCATE checkpoint.",
             lambda plain, ours: plain.outcome.rows == CHANGED and ours.rows == UNCHANGED and not plain.others_changed_content),
+    Allowed("data_version may change at a connection's own incomplete checkpoint, after the rollback of a spill.",
+            lambda plain, ours: plain.outcome.rows == UNCHANGED and ours.rows == CHANGED and plain.checkpointed_after_spill),
     Allowed("With pipeline=full, data_version may change once more after a transaction that began behind a commit in flight.",
             lambda plain, ours: plain.outcome.rows == UNCHANGED and ours.rows == CHANGED and plain.last_reading_had_waited,
             only_with_full_pipeline=True),

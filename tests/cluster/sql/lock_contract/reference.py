@@ -16,7 +16,7 @@ from harness import PATIENCE
 
 from lock_contract.libsqlite import TXN_NONE, TXN_READ, TXN_WRITE
 from lock_contract.players import Outcome, Player, Players, State
-from lock_contract.script import CONTENT, DATA_VERSION, THREAD_COUNT, Action, Step, Wait, run
+from lock_contract.script import CONTENT, DATA_VERSION, LARGE_BYTES, SPILLED_BYTES, THREAD_COUNT, Action, Step, Wait, run
 
 # No syncs, for speed. No automatic checkpoints, because ours come at other times.
 PLAIN_SETUP = ("PRAGMA synchronous = OFF", "PRAGMA wal_autocheckpoint = 0")
@@ -31,6 +31,7 @@ class Record:
     states: dict[int, State] = field(default_factory=dict)  # after it, and after a step whose wait it ended
     others_changed_content: bool = False  # for data_version: between the snapshots of the connection's last reading and of this one
     last_reading_had_waited: bool = False  # for data_version: the transaction of the connection's last reading had waited for the write lock
+    checkpointed_after_spill: bool = False  # for data_version: since the last reading, beside a transaction, and with no commit since the spill
     has_newest_content: bool = False  # when it began, its connection had a read transaction, whose content equalled the newest
     beside_writer: bool = False  # when it began, another connection had a write transaction
     beside_reader: bool = False  # ... or a read transaction
@@ -50,6 +51,8 @@ class Reference:
         self.content_in_snapshot = [self.content] * count
         # For each connection: whether its transaction has waited for the write lock; the same at its last data_version.
         self.has_waited, self.had_waited_at_reading = [False] * count, [False] * count
+        self.has_spilled: set[int] = set()  # connections, since the last change of content
+        self.checkpointed_after_spill: set[int] = set()
 
     def try_again(self, player: Player) -> bool:
         """The busy handler, on the thread of the step."""
@@ -139,7 +142,13 @@ class Reference:
         if txn_state_before == TXN_NONE:
             self.changes_in_snapshot[own] = self.changes[own]
             self.has_waited[own] = record.blocked_until is not None
+        if record.step.number in (SPILLED_BYTES, LARGE_BYTES):
+            self.has_spilled.add(own)
+        if record.step.checkpoint_mode and own in self.has_spilled and (record.beside_reader or record.beside_writer):
+            self.checkpointed_after_spill.add(own)
         if record.step.text == DATA_VERSION:
+            record.checkpointed_after_spill = own in self.checkpointed_after_spill
+            self.checkpointed_after_spill.discard(own)
             record.others_changed_content = self.changes_in_snapshot[own] != self.changes_at_reading[own]
             self.changes_at_reading[own] = self.changes_in_snapshot[own]
             record.last_reading_had_waited, self.had_waited_at_reading[own] = self.had_waited_at_reading[own], self.has_waited[own]
@@ -147,6 +156,7 @@ class Reference:
         if txn_state_before == TXN_NONE or self.content != before:
             self.content_in_snapshot[own] = self.content
         if self.content != before:
+            self.has_spilled.clear()
             self.changes = [count + (number != own) for number, count in enumerate(self.changes)]
 
 
