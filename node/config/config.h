@@ -114,6 +114,7 @@ struct Config {
   std::string webhook_secret;
   int slow_log_ms = 1000;  // 0: no slow log
   bool log_statements = false;
+  std::string audit_log;             // file; empty: <data_dir>/audit.log; "stderr"; "none"
   std::string log_level = "warn";    // error | warn | info | debug
   std::string log_format = "text";   // text | json
   std::string source;                // file name for messages, or "(defaults)"

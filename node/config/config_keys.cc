@@ -493,6 +493,9 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return std::to_string(c.slow_log_ms); }},
     {"log_statements", "boolean", "Write statements to standard error of the process that runs them, without values.",
      set_flag<&Config::log_statements>, flag_of<&Config::log_statements>},
+    {"audit_log", "path",
+     "The file of the audit log. Empty: audit.log in data_dir. \"stderr\": standard error. \"none\": no audit log.",
+     set_file<&Config::audit_log>, file_of<&Config::audit_log>},
     {"log_level", "string", "\"error\", \"warn\", \"info\" or \"debug\". Messages go to standard error.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(value, one_of(at, raw, {"error", "warn", "info", "debug"}));
