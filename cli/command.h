@@ -79,6 +79,8 @@ const Option* find_option(const Command& command, const std::string& word);
 // Prints "hiqlite: HQL_X: text", or SQLite's "text (extended
 // code)", to standard error. Returns the exit code for the error.
 int report(const base::Error& error);
+// Prints "hiqlite: text" to standard error.
+void tell_user(const std::string& text);
 int usage_error(const Command& command, const std::string& text);
 // Reads -c FILE; without it HQL_CONFIG, then ./hiqlite.toml, then the defaults. --data-dir overrides the file.
 base::Result<node::Config> load_config(const Parsed& parsed);
@@ -89,6 +91,8 @@ inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
 rpc::AskNode asker(const node::Config& config, long timeout_ms);
 // Sets the soft limit, which is for old programs that use select(), to `wanted` or the lower hard limit (serve.cc).
 void allow_descriptors(std::uint64_t wanted);
+// 64 hexadecimal digits (config_commands.cc).
+std::string random_secret();
 // For sigwait() and pthread_sigmask().
 sigset_t signal_set(std::initializer_list<int> signals);
 // A file for SQLite, to be read only (shell.cc).
@@ -102,6 +106,8 @@ int run_requests(const std::string& data_dir);            // run_requests.cc
 int run_watchdog(const std::vector<std::string>& words);  // run/watchdog.cc: socket, timer, program
 int run_serve(const Parsed& parsed);                      // serve.cc
 int run_join(const Parsed& parsed);
+int run_token(const Parsed& parsed);   // join/token_command.cc
+int run_secret(const Parsed& parsed);  // join/secret_command.cc
 int run_status(const Parsed& parsed);  // client_commands.cc
 int run_bootstrap(const Parsed& parsed);
 int run_exec(const Parsed& parsed);   // exec.cc

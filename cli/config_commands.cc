@@ -5,14 +5,19 @@
 #include <cstdio>
 #include <filesystem>
 #include <nlohmann/json.hpp>
+#include <sstream>
 #include <vector>
 
+#include "base/check.h"
 #include "base/fault.h"
 #include "base/os/named_file.h"
 #include "base/os/posix_env.h"
+#include "base/text/hex.h"
 #include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/join/own_address.h"
+#include "net/crypto.h"
 #include "node/config/config_variables.h"
 #include "server/http/auth/passwords.h"
 #include "server/start/home_path.h"
@@ -39,13 +44,6 @@ std::string read_password() {
     std::fputs("\n", stderr);
   }
   return line;
-}
-
-std::string random_secret() {
-  base::Env& env = base::posix_env();
-  std::string secret;
-  for (int i = 0; i < 4; ++i) secret += base::hex16(env.random());
-  return secret;  // 64 hex digits: 256 bits
 }
 
 base::Status write_config(const std::string& path, const std::string& text) {
@@ -78,21 +76,52 @@ base::Json keys_as_json(const node::Config& config) {
   return keys;
 }
 
+// Without --hosts: this machine, --nodes times.
+base::Result<std::vector<std::string>> hosts_of(const Parsed& parsed) {
+  constexpr long kNodesMax = 99;
+  const auto count = static_cast<std::size_t>(parsed.number("nodes", 1, 1, kNodesMax));
+  if (!parsed.has("hosts")) return std::vector<std::string>(count, "127.0.0.1");
+  std::vector<std::string> hosts;
+  std::istringstream list(parsed.get("hosts") + ",");
+  for (std::string item; std::getline(list, item, ',');) {
+    std::erase(item, ' ');
+    const auto address = parse_own_address(item);
+    if (!address || address->port != 0)
+      return base::make_error(base::Code::kArgument,
+                              "--hosts: \"" + item + "\" is no host name or IP address; --port sets the port");
+    const std::string text = net::to_string(*address);
+    hosts.push_back(text.substr(0, text.rfind(':')));
+  }
+  if (hosts.size() > kNodesMax || (parsed.has("nodes") && hosts.size() != count))
+    return base::make_error(base::Code::kArgument, "--hosts has " + std::to_string(hosts.size()) +
+                                                       " hosts; give one for each node, and at most 99");
+  return hosts;
+}
+
 }  // namespace
 
+std::string random_secret() {
+  net::Digest bytes{};
+  CHECK(net::fill_random(bytes));
+  return base::hex(bytes);
+}
+
 int run_generate_config(const Parsed& parsed) {
-  const int nodes = static_cast<int>(parsed.number("nodes", 1, 1, 99));
+  const auto hosts = hosts_of(parsed);
+  if (!hosts) return usage_error(*parsed.command, hosts.error().message);
+  const int nodes = static_cast<int>(hosts->size());
   const int id = static_cast<int>(parsed.number("node-id", 1, 1, nodes));
   const int port = static_cast<int>(parsed.number("port", 8100, 1, 65335));
   // --data-dir is relative to the current directory. `data_dir` in a file is relative to the folder of the file.
   std::error_code none;  // for the empty name: as if the option was not given
   const std::string given = std::filesystem::absolute(path_of(parsed, "data-dir"), none).string();
   const std::string secret = random_secret();
+  const std::string secret_api = parsed.has("hosts") ? random_secret() : "";
   if (parsed.get("out", "-") == "-") {
-    std::fputs(
-        node::generate_config(id, nodes, !given.empty() ? given : "./hiqlite-data-" + std::to_string(id), port, secret)
-            .c_str(),
-        stdout);
+    std::fputs(node::generate_config(id, *hosts, !given.empty() ? given : "./hiqlite-data-" + std::to_string(id), port,
+                                     secret, secret_api)
+                   .c_str(),
+               stdout);
     return kOk;
   }
   base::Env& env = base::posix_env();
@@ -110,7 +139,7 @@ int run_generate_config(const Parsed& parsed) {
   }
   for (int node = 1; node <= nodes; ++node) {
     const std::string own = !given.empty() ? given + "/node" + std::to_string(node) : "./data" + std::to_string(node);
-    const std::string text = node::generate_config(node, nodes, own, port, secret);
+    const std::string text = node::generate_config(node, *hosts, own, port, secret, secret_api);
     if (const auto written = write_config(dir + "/" + name_of(node), text); !written) return report(written.error());
     std::printf("%s/%s\n", dir.c_str(), name_of(node).c_str());
   }

@@ -203,6 +203,8 @@ int report(const base::Error& error) {
   return exit_code(error.code);
 }
 
+void tell_user(const std::string& text) { print_message("hiqlite: " + text); }
+
 int usage_error(const Command& command, const std::string& text) {
   std::fprintf(stderr, "hiqlite %s: %s\nusage: hiqlite %s %s\n", command.name, text.c_str(), command.name,
                command.arguments);
@@ -222,9 +224,11 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   if (parsed.has("data-dir")) ::setenv("HQL_DATA_DIR", parsed.get("data-dir").c_str(), 1);
   const std::string name = parsed.command->name;
   const bool runs = name == "serve" || name == "join" || name == "check-config";
+  const bool needs_secrets =
+      runs || name == "secret" || (name == "token" && !parsed.has("list") && !parsed.has("revoke"));
   std::vector<std::string> warnings;
   auto config = server::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
-                                    runs ? server::Secrets::kNeeded : server::Secrets::kSpared, &warnings);
+                                    needs_secrets ? server::Secrets::kNeeded : server::Secrets::kSpared, &warnings);
   // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
   // `restore` may lack a secret that it could not read.
   if (name == "check-config" || name == "restore" || (runs && !config))

@@ -90,4 +90,9 @@ bool is_loopback(const sockaddr* address) {
   return false;
 }
 
+bool is_loopback(const Address& address) {
+  const auto numeric = numeric_address(address);
+  return numeric ? is_loopback(reinterpret_cast<const sockaddr*>(&*numeric)) : address.host == "localhost";
+}
+
 }  // namespace net

@@ -30,5 +30,7 @@ std::string address_text(const sockaddr* address);
 std::uint16_t port_of(const sockaddr* address);
 // 127.0.0.0/8, ::1 and IPv4-mapped 127.0.0.0/8.
 bool is_loopback(const sockaddr* address);
+// The same, or "localhost". No name is looked up.
+bool is_loopback(const Address& address);
 
 }  // namespace net

@@ -145,6 +145,17 @@ base::Status ClientSocket::secure(const TlsContext& tls, const std::string& host
   return base::make_error(base::Code::kProtocol, "it has closed the connection instead of speaking TLS");
 }
 
+base::Result<std::string> ClientSocket::own_host() const {
+  sockaddr_storage own{};
+  socklen_t size = sizeof own;
+  if (::getsockname(fd_, reinterpret_cast<sockaddr*>(&own), &size) != 0)
+    return base::make_error(base::Code::kIo, "cannot find the own address: " + base::errno_text(errno));
+  HQL_ASSIGN(address, parse_address(address_text(reinterpret_cast<const sockaddr*>(&own)), "the own address"));
+  return address.host;
+}
+
+base::Result<Digest> ClientSocket::channel_binding() const { return tls_->channel_binding(); }
+
 bool ClientSocket::poll_for(short events, base::Micros deadline) const {
   while (true) {
     const base::Micros left = std::max<base::Micros>(0, deadline - now());

@@ -12,6 +12,7 @@
 #include "base/ids.h"
 #include "base/result.h"
 #include "net/address.h"
+#include "net/crypto.h"
 #include "net/tls/tls_context.h"
 
 namespace net {
@@ -45,6 +46,10 @@ class ClientSocket {
   Io wait(base::Micros deadline);
   // After open_local(): the id of the listening process in the caller's PID namespace. 0: it has none there. Errors: kIo.
   [[nodiscard]] base::Result<int> peer_process() const;
+  // After open_tcp(): the IP address of this end.
+  [[nodiscard]] base::Result<std::string> own_host() const;
+  // After open_tcp() with TLS: see net/tls/tls_stream.h.
+  [[nodiscard]] base::Result<Digest> channel_binding() const;
 
  private:
   ClientSocket() = default;

@@ -12,6 +12,7 @@ hql_library(server
     service/backup/backups_stop.cc
     service/backup/backup_routes.cc service/backup/backups_status.cc service/backup/cluster_restore.cc service/backup/hiqlite_takeover.cc
     start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/inputs.cc
+    join/call_service.cc join/token.cc start/live_secrets.cc start/saved_settings.cc
     start/config_line.cc start/home_path.cc start/launcher_variables.cc start/protection.cc
     start/hiqlite_data.cc start/own_name.cc start/rehearsal.cc start/secrets.cc start/start_room.cc
   DEPS api client changes http backup exec node net vfs wal raft pages cache base build_commit)

@@ -1,8 +1,6 @@
 // Where a node listens for HTTP clients, and with which answers; see server/api_server.h.
 #include "server/api_server.h"
 
-#include <sys/socket.h>
-
 #include <utility>
 
 #include "base/log.h"
@@ -25,16 +23,10 @@ void warn_of_api(node::Node& node, const std::string& what) {
   node.note("api", what);
 }
 
-bool is_loopback(const net::Address& address) {
-  if (address.host == "localhost") return true;
-  const auto numeric = net::numeric_address(address);
-  return numeric && net::is_loopback(reinterpret_cast<const sockaddr*>(&*numeric));
-}
-
 }  // namespace
 
-ApiServer::ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls)
-    : node_(node), tls_(std::move(tls)), feeds_(std::make_unique<changes::Feeds>(node)) {
+ApiServer::ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls, http::Login::SecretsSource secrets)
+    : node_(node), tls_(std::move(tls)), secrets_(std::move(secrets)), feeds_(std::make_unique<changes::Feeds>(node)) {
   http::CopyFile::remove_abandoned(node.config().data_dir);  // also without HTTP: commands make such files too
   if (!api_listen_address(node.config()).empty()) listen();
 }
@@ -52,7 +44,7 @@ void ApiServer::listen() {
   if (trouble.empty()) {
     node_.note("api", "clients are served on " + server_->url());
     const auto own = net::parse_address(server_->address(), kKey);
-    if (!tls_ && own && !is_loopback(*own))
+    if (!tls_ && own && !net::is_loopback(*own))
       warn_of_api(node_,
                   "clients of other machines send their password and their data unencrypted to " + server_->url() +
                       "; set tls_api_cert and tls_api_key, or tls_auto_certificates, or let a proxy in front do it");
@@ -77,7 +69,7 @@ base::Result<std::string> ApiServer::bind_server() {
   std::string wanted = api_listen_address(config);
   HQL_ASSIGN(parsed, net::parse_address(wanted, kKey));
   std::string limitation;
-  if (config.secret_api.empty() && config.api_users_file.empty() && !is_loopback(parsed)) {
+  if (config.secret_api.empty() && config.api_users_file.empty() && !net::is_loopback(parsed)) {
     const std::string own = net::to_string({"127.0.0.1", parsed.port});
     limitation = "without `secret_api` only programs of this machine are served, on " + own + " instead of " + wanted +
                  "; set `secret_api` to 16 or more random characters, or `api_users_file`";
@@ -91,6 +83,7 @@ base::Result<std::string> ApiServer::bind_server() {
   options.tell = [this](const std::string& what) { warn_of_api(node_, what); };
   HQL_ASSIGN(listening, http::Server::listen(options));
   server_ = std::move(listening);
+  server_->login().follow(secrets_);
   return limitation.empty() ? api_name_trouble(config) : limitation;
 }
 

@@ -27,7 +27,7 @@ class ApiServer {
  public:
   // Binds `listen_addr_api`, else the node's own API address in `nodes`. Without `secret_api` it takes the same port on 127.0.0.1 instead.
   // `tls`: null for plain HTTP.
-  ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls);
+  ApiServer(node::Node& node, std::shared_ptr<net::TlsContext> tls, http::Login::SecretsSource secrets);
   [[nodiscard]] ApiAddress address() const;  // any thread
   [[nodiscard]] const changes::Feeds& feeds() const { return *feeds_; }
   // Accepts clients, and tells what has changed. What `service` refers to must outlive stop().
@@ -51,6 +51,7 @@ class ApiServer {
 
   node::Node& node_;
   const std::shared_ptr<net::TlsContext> tls_;  // shared with whoever changes the certificate
+  const http::Login::SecretsSource secrets_;
   mutable base::Mutex mutex_;
   ApiAddress address_ GUARDED_BY(mutex_);
   std::unique_ptr<http::SqlApi> rqlite_;

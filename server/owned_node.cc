@@ -38,6 +38,8 @@
 #include "server/api/admin/vitals.h"
 #include "server/api/admin/warnings.h"
 #include "server/api_server.h"
+#include "server/join/call_service.h"
+#include "server/join/token.h"
 #include "server/mark.h"
 #include "server/new_owner.h"
 #include "server/service/answers.h"
@@ -50,6 +52,7 @@
 #include "server/start/data_dir_lock.h"
 #include "server/start/hiqlite_data.h"
 #include "server/start/inputs.h"
+#include "server/start/live_secrets.h"
 #include "server/start/own_name.h"
 #include "server/start/protection.h"
 #include "server/start/start_room.h"
@@ -152,6 +155,7 @@ class RealNode final : public OwnedNode {
   void tell_vitals_without_http();
   void watch_loop(base::Lane& lane);
   Status listen(const node::Config& config);
+  void watch_secrets();
   [[nodiscard]] exec::ExecutorParams executor_params();
   void write_node_json();
   void open_kv_file(const node::Config& config);
@@ -176,6 +180,8 @@ class RealNode final : public OwnedNode {
   std::unique_ptr<node::Node> node_;
   std::atomic<node::Node*> failing_{nullptr};  // the same as node_, for lanes whose task has thrown
   std::unique_ptr<Certificates> certificates_;
+  std::unique_ptr<LiveSecrets> secrets_;
+  std::unique_ptr<CallService> calls_;
   std::unique_ptr<net::TcpTransport> transport_;
   std::unique_ptr<vfs::Images> images_;
   std::unique_ptr<NodeActivity> activity_;
@@ -194,12 +200,16 @@ class RealNode final : public OwnedNode {
 };
 
 Status RealNode::listen(const node::Config& config) {
+  secrets_ = std::make_unique<LiveSecrets>(config);
   if (!config.listens()) return {};
+  calls_ = std::make_unique<CallService>(*node_, *secrets_, *loop_, *maintenance_);
   net::TransportOptions options;
   options.self = node_->self();
   options.boot_nonce = node_->boot_nonce();
   options.listen = raft_listen_address(config);
   options.secret_raft = config.secret_raft;
+  options.other_secrets = secrets_->raft().others();
+  options.on_call = std::bind_front(&CallService::take, calls_.get());
   options.tls = certificates_->raft();
   options.tls_optional = config.tls_raft_optional;
   // For a leader that is silent only the election timeout should count. A connection
@@ -224,6 +234,18 @@ Status RealNode::listen(const node::Config& config) {
   base::log_warn("net: " + raft_trouble_);
   node_->note("peer", raft_trouble_);
   return {};
+}
+
+void RealNode::watch_secrets() {
+  LiveSecrets::Hooks hooks;
+  hooks.raft_changed = [this](const AcceptedSecret& secret) {
+    if (transport_) loop_->post([this, secret] { transport_->set_secrets(secret.current(), secret.others()); });
+  };
+  hooks.tell = [this](const std::string& key, const std::string& text) {
+    key.empty() ? base::log_warn(text) : base::log_info(text);
+    node_->note("secret", text);
+  };
+  secrets_->watch(*maintenance_, std::move(hooks));
 }
 
 http::Readings RealNode::readings() const {
@@ -395,7 +417,7 @@ Status RealNode::run(node::Config config) {
   HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
   backups_ = std::move(backups);
   warnings_ = std::make_unique<http::Warnings>(*node_, [this] { return readings(); });
-  api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
+  api_ = std::make_unique<ApiServer>(*node_, certificates_->api(), [this] { return secrets_->login(); });
   router_ = std::make_unique<sql::SqlRouter>(*node_, *loop_, *scratch_);
   write_node_json();
   vfs::bind_node({id_, data_dir(), node_.get(),
@@ -406,6 +428,7 @@ Status RealNode::run(node::Config config) {
   open_kv_file(config);  // before anybody can ask for a key
   HQL_TRY(serve_processes());
   certificates_->watch(*maintenance_, [this](const std::string& what) { node_->note("tls", what); });
+  watch_secrets();
   cluster_activity_->start();
   node_->start();
   api_->start(
@@ -539,6 +562,7 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   // A refusal creates no file. But where a node may run already, the caller must hear that first, so that it can attach.
   const bool was_used = ::access((config.data_dir + "/lock").c_str(), F_OK) == 0;
   if (!was_used) HQL_TRY(may_start_beside_hiqlite(config));
+  if (!was_used) HQL_TRY(check_no_unused_token(config));
   // A process that may not run the node does not take its lock, or others would take that process for the owner.
   if (!is_marked(config.data_dir, kOwner)) HQL_TRY(check_protection(config));
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));

@@ -12,6 +12,7 @@
 #include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/join/join_by_token.h"
 #include "cli/run/adoption.h"
 #include "cli/run/check.h"
 #include "cli/run/database_listing.h"
@@ -307,6 +308,7 @@ int end_like(const Ending& ending) {
 
 base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>& paths,
                             const std::vector<vfs::Mapping>& mappings) {
+  HQL_TRY(join_by_token(parsed));
   HQL_ASSIGN(config, load_config(parsed));
   std::error_code error;
   const std::string data_dir =

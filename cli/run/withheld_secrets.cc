@@ -8,6 +8,7 @@
 #include "base/os/posix_env.h"
 #include "cli/run/child.h"
 #include "node/config/config_keys.h"
+#include "server/join/token.h"
 #include "server/start/launcher_variables.h"
 
 namespace cli {
@@ -24,6 +25,7 @@ std::string configuration_text(const Parsed& parsed, const node::Config& config)
 // The variables of AWS stay even if the configuration reads them: the program's own SDK looks for them.
 std::set<std::string> secret_variables(const Parsed& parsed, const node::Config& config) {
   std::set<std::string> names = {"ENC_KEYS", "ENC_KEY_ACTIVE", "HQL_PASSWORD_DASHBOARD"};  // Hiqlite's
+  names.insert(server::kTokenVariable);
   for (const node::ConfigKey& key : node::config_keys())
     if (key.holds_secret()) names.insert(node::variable_name(key.name));
   for (const node::ConfigEntry& entry : node::read_config_text_or_nothing(configuration_text(parsed, config)))

@@ -21,6 +21,7 @@
 #include "base/text/json.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/join/join_by_token.h"
 #include "cli/node_files.h"
 #include "cli/process_ids.h"
 #include "cli/serve/client_memory.h"
@@ -32,6 +33,7 @@
 #include "server/mark.h"
 #include "server/start/launcher_variables.h"
 #include "server/start/protection.h"
+#include "server/start/saved_settings.h"
 #include "vfs/process/launcher_fence.h"
 
 namespace cli {
@@ -81,30 +83,43 @@ void announce(const base::Json& status, long ready_fd) {
     base::write_output(STDERR_FILENO, "hiqlite: --ready-fd: " + base::errno_text(errno) + "\n");
 }
 
+enum class Next : std::uint8_t {
+  kExit,
+  kRestartAtOnce,
+  kRestart
+};  // kRestartAtOnce: statements may not end (cli/serve/restart.h)
+
+// `hiqlite token` has given the node an address. A stop leaves open transactions 3 s, so the restart waits for those that look long.
+bool should_take_saved_address(sqlite3* db, const node::Config& config) {
+  if (!server::has_new_saved_address(config)) return false;
+  const auto count = ask_sql(db, "SELECT count(*) FROM hql_activity WHERE state = 'writing' AND age_ms > 200");
+  return !count || *count == "0";
+}
+
 // A process that uses a node starts another owner for it when the first one has gone (server/new_owner.h). That one ends with its users,
 // unless the node has or had peers. The node is asked each time, because members can be added while it runs.
-// Returns whether the process should begin anew (cli/serve/restart.h).
-bool wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
+Next wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
   const base::Micros patience = 2 * base::Micros{config.statement_timeout_ms} * base::kMillisecond;
   FreeMemory memory;
   constexpr int kUnusedMax = 10;  // s
   const timespec second{1, 0};
   for (int unused = 0; unused < kUnusedMax;) {
     if (while_used ? is_replacement_ended(config.data_dir, signals) : ::sigtimedwait(&signals, nullptr, &second) > 0)
-      return false;
+      return Next::kExit;
     int failed = kOk;
     const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
     const bool may_end = while_used && status.is_object() && status.value("alone", false);
     unused = may_end && !server::is_marked(config.data_dir, server::kUsers) ? unused + 1 : 0;
-    if (restart_is_due(status, patience, base::posix_env().wall_clock())) return true;
+    if (restart_is_due(status, patience, base::posix_env().wall_clock())) return Next::kRestartAtOnce;
     // Its next start quarantines its files, and it joins again. Kubernetes would not restart a process that still answers.
     // A node that is alone ends its incarnation only when it has no data (node/cluster/older_cluster.h).
     const bool rejoins = config.in_stateful_set() || (status.is_object() && status.value("alone", false));
-    if (rejoins && ::access((config.data_dir + "/end-of-life").c_str(), F_OK) == 0) return true;
+    if (rejoins && ::access((config.data_dir + "/end-of-life").c_str(), F_OK) == 0) return Next::kRestartAtOnce;
+    if (should_take_saved_address(db, config)) return Next::kRestart;
     memory.tick();
     note_sign_of_life();
   }
-  return false;
+  return Next::kExit;
 }
 
 // The words of a process, each with a zero behind it. "": it has ended, or belongs to somebody else.
@@ -212,6 +227,7 @@ int run_serve(const Parsed& parsed) {
   std::signal(SIGHUP, SIG_IGN);  // a closed terminal, or logrotate; certificates and users are reloaded without it
   ::unsetenv(vfs::kLauncherFenceVariable);  // a server outlives the lock of the program that has started it
   const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
+  if (const auto joined = join_by_token(parsed); !joined) return report(joined.error());
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if (const auto prepared = prepare_start(parsed, *config); !prepared) return report(prepared.error());
@@ -252,10 +268,12 @@ int run_serve(const Parsed& parsed) {
   if (parsed.has("while-used") && !identity) may_replace(config->data_dir);  // the directory may be new
   announce(status, ready_fd);
 
-  const bool anew = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
+  const Next next = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
+  const bool anew = next != Next::kExit;
   // After STOPPING=1 systemd waits for the end of the process, and kills it if that does not come.
   tell_system(anew ? "STATUS=restarting" : "STOPPING=1");
-  query(db, anew ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
+  query(db, next == Next::kRestartAtOnce ? "SELECT hql_stop(1000)" : "SELECT hql_stop()", "", failed);
+  if (!config->given("listen_addr_api")) ::unsetenv("HQL_LISTEN_ADDR_API");  // of serve_this_machine()
   if (anew) begin_anew();
   base::flush_output();
   if (anew) ::_exit(kFailed);  // the supervisor restarts it

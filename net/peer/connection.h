@@ -78,6 +78,8 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
 
   // Queues an application frame. False: the queue is full, or the connection is not open for frames.
   bool send(base::SharedBytes frame);
+  // Acceptor of a call: its only frame. The caller then closes the connection.
+  void answer_call(base::Bytes reply);
   // Acceptor: tells the dialler that both channels are accepted, and opens this connection for frames.
   void accept_session();
   // Dialler, after on_ready(): opens the connection for frames and handles what was read in the meantime.
@@ -95,6 +97,9 @@ class Connection final : public Stream::Owner, public std::enable_shared_from_th
   [[nodiscard]] const Greeting& peer() const { return handshake_.peer(); }
   [[nodiscard]] base::Channel channel() const { return handshake_.channel(); }
   [[nodiscard]] std::uint64_t session() const { return handshake_.session(); }
+  [[nodiscard]] bool is_call() const { return handshake_.is_call(); }
+  // The secret that the peer has proved; empty until then.
+  [[nodiscard]] const std::string& secret() const { return handshake_.secret(); }
   [[nodiscard]] const base::Bytes& peer_hello() const { return peer_hello_; }
   [[nodiscard]] bool ready() const { return ready_; }
   [[nodiscard]] bool closed() const { return state_ == State::kClosed; }

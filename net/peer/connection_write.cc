@@ -34,6 +34,10 @@ bool Connection::send(base::SharedBytes frame) {
   return true;
 }
 
+void Connection::answer_call(base::Bytes reply) {
+  if (state_ == State::kAuthenticated) enqueue(FrameKind::kApplication, base::share(std::move(reply)));
+}
+
 // A pong does not say which ping it answers, so only one measurement runs at a time.
 void Connection::ping() {
   if (state_ != State::kOpen) return;

@@ -167,11 +167,28 @@ void TcpTransport::Impl::connect(Peer& peer, const sockaddr* address) {
     if (!named && channel == base::Channel::kData) break;  // it ends when the id is known
     auto tls = tls_to(peer);
     if (!tls) return dial_failed(peer, tls.error());
-    auto connection = Connection::dial(lane_, *this, Handshake::dial(identity(), *tag, to, channel, session), address,
-                                       std::move(*tls));
+    auto connection = Connection::dial(lane_, *this, Handshake::dial(identity_for(peer), *tag, to, channel, session),
+                                       address, std::move(*tls));
     if (!connection) return dial_failed(peer, connection.error());
     peer.channels[channel_slot(channel)] = std::move(*connection);
   }
+}
+
+Identity TcpTransport::Impl::identity_for(const Peer& peer) const {
+  Identity self = identity();
+  if (peer.only_secret > 1) self.secret = self.other_secrets[peer.only_secret - 2];
+  if (peer.only_secret > 0) self.other_secrets.clear();
+  return self;
+}
+
+// A node of release 0.4 refuses several proofs at once. False: every secret has been tried alone.
+bool TcpTransport::Impl::dial_with_next_secret(Peer& peer) {
+  const std::size_t count = options_.other_secrets.size() + 1;
+  peer.only_secret = count > 1 && peer.only_secret < count ? peer.only_secret + 1 : 0;
+  if (peer.only_secret == 0) return false;
+  drop_session(peer);
+  dial_after(peer, 0);
+  return true;
 }
 
 base::Result<Connection::Tls> TcpTransport::Impl::tls_to(const Peer& peer) {

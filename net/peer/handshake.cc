@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/text/hex.h"
 
 namespace net {
 namespace {
@@ -38,6 +39,12 @@ base::Result<Digest> make_proof(std::string_view secret, base::ByteView greeting
   return hmac_sha256(key, covered.view());
 }
 
+base::Result<std::string> token_secret(std::string_view secret_raft, std::uint64_t id) {
+  constexpr std::size_t kTokenSecretSize = 16;
+  HQL_ASSIGN(key, derive_key(secret_bytes(secret_raft), {}, "hiqlite join token " + std::to_string(id)));
+  return base::hex(base::ByteView(key).first(kTokenSecretSize));
+}
+
 base::Result<FrameSeal> make_seal(std::string_view secret, base::ByteView greetings, Role sender) {
   if (secret.empty()) return FrameSeal::with_crc();
   HQL_ASSIGN(salt, sha256(greetings));
@@ -68,6 +75,16 @@ Handshake Handshake::dial(const Identity& self, const Digest& cluster_tag, base:
 Handshake Handshake::accept(const Identity& self, const Digest& cluster_tag) {
   Handshake handshake(self, cluster_tag, Role::kAcceptor);
   handshake.state_ = State::kAwaitStart;
+  return handshake;
+}
+
+Handshake Handshake::call(std::uint16_t version, const Digest& cluster_tag, std::uint64_t token,
+                          const std::vector<std::string>& secrets) {
+  CHECK(!secrets.empty());
+  const Identity nobody{{}, {}, 0, version, secrets.front(), Encryption::kTls, {secrets.begin() + 1, secrets.end()}};
+  // On the data channel a node says nothing about itself.
+  Handshake handshake = dial(nobody, cluster_tag, {}, base::Channel::kData, token);
+  handshake.own_.mode = Mode::kCall;
   return handshake;
 }
 
@@ -124,6 +141,7 @@ std::optional<HandshakeFailure> Handshake::check_greeting(base::ByteView payload
   auto greeting = decode_greeting(payload);
   if (!greeting) return noise(greeting.error().message);
   peer_ = *greeting;
+  if (role_ == Role::kAcceptor && peer_.mode == Mode::kCall) return check_call();
   if (peer_.mode != own_.mode) {
     return fail(Refusal::kMode, "`secret_raft` is set on only one of the nodes " + std::to_string(self_.id.value) +
                                     " and " + std::to_string(peer_.from.value) + "; set the same on all");
@@ -145,6 +163,15 @@ std::optional<HandshakeFailure> Handshake::check_greeting(base::ByteView payload
   return {};
 }
 
+// A call can carry secrets, and a node without a secret could not tell who calls.
+std::optional<HandshakeFailure> Handshake::check_call() {
+  if (self_.secret.empty() || binding_.empty())
+    return fail(Refusal::kEncryption, "tokens need `secret_raft` and TLS between the nodes");
+  if (peer_.channel != base::Channel::kData) return fail(Refusal::kMalformed, "a call on the control channel");
+  own_.mode = Mode::kCall;
+  return {};
+}
+
 HandshakeFailure Handshake::refuse_tls() const {
   return fail(Refusal::kEncryption,
               "node " + std::to_string(self_.id.value) + " does not speak TLS, the other does" + kEncryptAll);
@@ -153,7 +180,7 @@ HandshakeFailure Handshake::refuse_tls() const {
 std::optional<HandshakeFailure> Handshake::on_start(const FrameHeader& header, base::ByteView payload) {
   if (auto failure = check_greeting(payload)) return failure;
   if (peer_.channel != header.channel) return fail(Refusal::kMalformed, "a greeting of another channel");
-  if (peer_.from == self_.id || !peer_.from) {
+  if (!is_call() && (peer_.from == self_.id || !peer_.from)) {
     return fail(Refusal::kWrongNode,
                 "here is node " + std::to_string(self_.id.value) + " too; give each node its own `node_id`");
   }
@@ -182,37 +209,66 @@ std::optional<HandshakeFailure> Handshake::on_challenge(base::ByteView payload) 
   }
   transcript_.insert(transcript_.end(), payload.begin(), payload.end());
   transcript_.insert(transcript_.end(), binding_.begin(), binding_.end());
-  if (auto failure = send_proof()) return failure;
+  if (auto failure = send_proofs(secrets())) return failure;
   state_ = State::kAwaitProof;
   return {};
 }
 
-std::optional<HandshakeFailure> Handshake::on_proof(base::ByteView payload) {
-  auto expected = make_proof(self_.secret, transcript_, other());
-  if (!expected) return fail(Refusal::kInternal, expected.error().message);
-  if (!equal_secret(*expected, payload)) {
-    return fail(Refusal::kSecret, "`secret_raft` of the nodes " + std::to_string(self_.id.value) + " and " +
-                                      std::to_string(peer_.from.value) + " is not the same" +
-                                      (binding_.empty() ? "" : ", or a man in the middle intercepts their connection"));
-  }
-  if (role_ == Role::kAcceptor) {
-    if (auto failure = send_proof()) return failure;
-  }
-  state_ = State::kDone;
-  return {};
+std::vector<std::string> Handshake::secrets() const {
+  std::vector<std::string> all = {self_.secret};
+  all.insert(all.end(), self_.other_secrets.begin(), self_.other_secrets.end());
+  CHECK(all.size() <= kSecretsMax);
+  return all;
 }
 
-std::optional<HandshakeFailure> Handshake::send_proof() {
-  auto proof = make_proof(self_.secret, transcript_, role_);
-  if (!proof) return fail(Refusal::kInternal, proof.error().message);
-  send(FrameKind::kProof, *proof);
+base::Result<Digest> Handshake::proof_of(const std::string& secret, Role prover) const {
+  if (role_ == Role::kDialler || !is_call() || own_.session == 0) return make_proof(secret, transcript_, prover);
+  HQL_ASSIGN(of_token, token_secret(secret, own_.session));
+  return make_proof(of_token, transcript_, prover);
+}
+
+HandshakeFailure Handshake::wrong_proof() const {
+  if (is_call())
+    return fail(Refusal::kSecret, own_.session != 0 ? "the join token is not valid here" : "`secret_raft` is wrong");
+  return fail(Refusal::kSecret, "`secret_raft` of the nodes " + std::to_string(self_.id.value) + " and " +
+                                    std::to_string(peer_.from.value) + " is not the same" +
+                                    (binding_.empty() ? "" : ", or a man in the middle intercepts their connection"));
+}
+
+std::optional<HandshakeFailure> Handshake::on_proof(base::ByteView payload) {
+  const std::size_t count = payload.size() / kDigestSize;
+  if (payload.size() % kDigestSize != 0 || count > (dials() ? 1 : kSecretsMax)) return wrong_proof();
+  for (const std::string& secret : secrets()) {
+    const auto expected = proof_of(secret, other());
+    if (!expected) return fail(Refusal::kInternal, expected.error().message);
+    for (std::size_t at = 0; at < count; ++at) {
+      if (!equal_secret(*expected, payload.subspan(at * kDigestSize, kDigestSize))) continue;
+      if (role_ == Role::kAcceptor) {
+        if (auto failure = send_proofs({secret})) return failure;
+      }
+      secret_ = secret;
+      state_ = State::kDone;
+      return {};
+    }
+  }
+  return wrong_proof();
+}
+
+std::optional<HandshakeFailure> Handshake::send_proofs(const std::vector<std::string>& secrets) {
+  base::Writer proofs;
+  for (const std::string& secret : secrets) {
+    const auto proof = proof_of(secret, role_);
+    if (!proof) return fail(Refusal::kInternal, proof.error().message);
+    proofs.raw(*proof);
+  }
+  send(FrameKind::kProof, proofs.view());
   return {};
 }
 
 base::Result<FrameSeal> Handshake::make_seal_of(Role sender) const {
   CHECK(done());
   if (!binding_.empty()) return FrameSeal::with_crc();
-  return make_seal(self_.secret, transcript_, sender);
+  return make_seal(secret_, transcript_, sender);
 }
 
 base::Result<FrameSeal> Handshake::make_send_seal() const { return make_seal_of(role_); }

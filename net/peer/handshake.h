@@ -21,12 +21,17 @@
 //
 // k is made from the secret, which is never sent. Without a secret (loopback only) the same messages use a public
 // constant. They then still detect wrong addresses and clusters.
+//
+// During a rotation a node has several secrets. The dialler then sends a proof for each, and the acceptor answers with the first that it has too.
+//
+// A *call* (net/peer/call.h) has no node as its dialler. Its `session` is the id of a join token, and its secret that of the token; 0: secret_raft.
 #pragma once
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/bytes.h"
 #include "base/ids.h"
@@ -52,7 +57,12 @@ struct Identity {
   std::uint16_t version = 0;
   std::string secret;  // empty: Mode::kCrc
   Encryption encryption = Encryption::kPlain;
+  std::vector<std::string> other_secrets = {};  // accepted beside `secret`
 };
+inline constexpr std::size_t kSecretsMax = 4;  // of one node, with Identity::secret
+
+// What proves the join token `id` to a node that has `secret_raft`. It does not reveal that secret. Errors: kInternal.
+base::Result<std::string> token_secret(std::string_view secret_raft, std::uint64_t id);
 
 enum class Role : std::uint8_t { kDialler, kAcceptor };
 // The proof and the keys of either side. `secret` may be empty.
@@ -75,6 +85,9 @@ class Handshake {
   static Handshake dial(const Identity& self, const Digest& cluster_tag, base::NodeId peer, base::Channel channel,
                         std::uint64_t session);
   static Handshake accept(const Identity& self, const Digest& cluster_tag);
+  // `secrets`: that of the token `token`; for 0, values of secret_raft.
+  static Handshake call(std::uint16_t version, const Digest& cluster_tag, std::uint64_t token,
+                        const std::vector<std::string>& secrets);
 
   // The connection is encrypted: `binding` is that of net/tls/tls_stream.h. Before anything else.
   void bind(const Digest& binding) { binding_ = base::copy_of(binding); }
@@ -96,6 +109,9 @@ class Handshake {
   // What the peer says it is. It is proved once done() is true. Before that,
   // the `from` of an acceptor is only a claim; it is 0 until kStart arrived.
   [[nodiscard]] const Greeting& peer() const { return peer_; }
+  [[nodiscard]] bool is_call() const { return own_.mode == Mode::kCall; }
+  // When done(): that of Identity which both sides have.
+  [[nodiscard]] const std::string& secret() const { return secret_; }
   [[nodiscard]] base::Channel channel() const { return own_.channel; }
   [[nodiscard]] std::uint16_t version() const { return self_.version; }
   [[nodiscard]] std::uint64_t session() const { return own_.session; }
@@ -110,7 +126,11 @@ class Handshake {
   std::optional<HandshakeFailure> check_greeting(base::ByteView payload);
   [[nodiscard]] Role other() const { return role_ == Role::kDialler ? Role::kAcceptor : Role::kDialler; }
   [[nodiscard]] base::Result<FrameSeal> make_seal_of(Role sender) const;
-  std::optional<HandshakeFailure> send_proof();
+  std::optional<HandshakeFailure> check_call();
+  [[nodiscard]] std::vector<std::string> secrets() const;
+  [[nodiscard]] base::Result<Digest> proof_of(const std::string& secret, Role prover) const;
+  [[nodiscard]] HandshakeFailure wrong_proof() const;
+  std::optional<HandshakeFailure> send_proofs(const std::vector<std::string>& secrets);
   void send(FrameKind kind, base::ByteView payload);
 
   Identity self_;
@@ -118,6 +138,7 @@ class Handshake {
   State state_ = State::kIdle;
   Greeting own_;
   Greeting peer_;
+  std::string secret_;
   base::Bytes binding_;     // empty: the connection is not encrypted
   base::Bytes transcript_;  // the dialler's greeting, the acceptor's, the binding
   base::Bytes output_;

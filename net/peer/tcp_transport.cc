@@ -268,8 +268,28 @@ base::Result<Digest> TcpTransport::Impl::tag_digest() {
 }
 
 Identity TcpTransport::Impl::identity() const {
-  return {options_.self.id, options_.self.incarnation, options_.boot_nonce,
-          options_.version, options_.secret_raft,      encryption()};
+  return {options_.self.id, options_.self.incarnation, options_.boot_nonce, options_.version, options_.secret_raft,
+          encryption(),     options_.other_secrets};
+}
+
+bool TcpTransport::Impl::accepts(const std::string& secret) const {
+  const std::vector<std::string>& others = options_.other_secrets;
+  return secret == options_.secret_raft || std::find(others.begin(), others.end(), secret) != others.end();
+}
+
+void TcpTransport::Impl::set_secrets(std::string secret_raft, std::vector<std::string> other_secrets) {
+  CHECK(lane_.is_current());
+  CHECK(other_secrets.size() < kSecretsMax);
+  options_.secret_raft = std::move(secret_raft);
+  options_.other_secrets = std::move(other_secrets);
+  for (auto& [id, peer] : peers_) {
+    peer.only_secret = 0;
+    // A handshake in progress has the former secrets.
+    const auto is_stale = [this](const auto& channel) { return channel && !accepts(channel->secret()); };
+    if (std::none_of(peer.channels.begin(), peer.channels.end(), is_stale)) continue;
+    drop_session(peer);
+    dial_again(peer);
+  }
 }
 
 base::Bytes TcpTransport::Impl::hello_for(base::Channel channel) {
@@ -291,10 +311,24 @@ void TcpTransport::Impl::on_authenticated(Connection& connection) {
     if (peer != nullptr && peer->address.id.value >= kUnnamed) found_id(peer->address.id, connection.peer().from);
     return;
   }
+  if (!accepts(connection.secret())) {  // it was withdrawn during the handshake
+    const Greeter late = *at;
+    greeting_.erase(at);
+    return late.connection->refuse(Refusal::kStale, "the secret has just changed");
+  }
+  if (connection.is_call()) return take_call(at->connection);  // it stays a greeter, which limits its time
   const Greeter accepted = *at;
   greeting_.erase(at);
   admit(accepted.connection);
   if (Peer* const peer = peer_of(*accepted.connection)) peer->hosts.insert(accepted.host);
+}
+
+void TcpTransport::Impl::take_call(const std::shared_ptr<Connection>& connection) const {
+  if (!options_.on_call) return connection->refuse(Refusal::kHandler, "this node takes no calls");
+  options_.on_call({connection->session(), connection->peer_hello(), connection->remote()},
+                   [weak = std::weak_ptr(connection)](base::Bytes reply) {
+                     if (const auto caller = weak.lock()) caller->answer_call(std::move(reply));
+                   });
 }
 
 // Acceptor: a connection has proved who it is. It joins its session, or is refused.
@@ -429,7 +463,7 @@ void TcpTransport::Impl::on_application_frame(Connection& connection, base::Byte
 
 void TcpTransport::Impl::on_broken(Connection& connection, const ConnectionError& error) {
   if (const auto at = greeter_of(connection); at != greeting_.end()) {
-    const bool stranger = at->stranger;
+    const bool stranger = at->stranger || connection.is_call();
     greeting_.erase(at);
     // A connection that only came and went is not worth a report. One that said something wrong is.
     if (error.error.code == base::Code::kIo) return;
@@ -452,6 +486,7 @@ void TcpTransport::Impl::on_broken(Connection& connection, const ConnectionError
     peer->without_tls = !peer->without_tls;
     return peer->without_tls ? dial_after(*peer, 0) : dial_later(*peer);
   }
+  if (error.refusal == Refusal::kSecret && dial_with_next_secret(*peer)) return;
   // The peer has noticed the stall first.
   if (error.error.code == base::Code::kIo && peer->one_sided > 1) return break_session(*peer, stall_of(*peer));
   const base::NodeId id = peer->address.id;
@@ -553,6 +588,9 @@ void TcpTransport::start(base::TransportHandler& handler) { impl_->start(handler
 void TcpTransport::set_peers(const std::vector<base::PeerAddress>& peers) { impl_->set_peers(peers); }
 bool TcpTransport::send(base::NodeId peer, base::Channel channel, base::SharedBytes frame) {
   return impl_->send(peer, channel, std::move(frame));
+}
+void TcpTransport::set_secrets(std::string secret_raft, std::vector<std::string> other_secrets) {
+  impl_->set_secrets(std::move(secret_raft), std::move(other_secrets));
 }
 void TcpTransport::flush() { impl_->flush(); }
 void TcpTransport::disconnect(base::NodeId peer) { impl_->disconnect(peer); }

@@ -37,6 +37,15 @@ namespace net {
 inline constexpr std::uint16_t kWireVersion = 1;
 inline constexpr std::size_t kSecretSizeMin = 16;  // characters
 
+// A request of net/peer/call.h, whose caller has proved its secret.
+struct IncomingCall {
+  std::uint64_t token = 0;  // 0: the caller has secret_raft
+  base::Bytes request;      // hostile input (R18)
+  std::string remote;       // "host:port"
+};
+// On the loop lane, like `answer`. The connection ends 5 s after it began.
+using CallHandler = std::function<void(const IncomingCall& call, std::function<void(base::Bytes)> answer)>;
+
 struct TransportOptions {
   base::Member self;
   std::uint64_t boot_nonce = 0;  // random per start of the process
@@ -44,6 +53,8 @@ struct TransportOptions {
   std::string listen;
   // Empty: this node listens on, and dials, loopback addresses only.
   std::string secret_raft;
+  std::vector<std::string> other_secrets;  // accepted too, during a rotation; fewer than kSecretsMax
+  CallHandler on_call;                     // empty: calls are refused
   // What both sides must have in common: the cluster id, or the hash
   // of the `nodes` list. Called on the loop lane for every handshake.
   std::function<base::Bytes()> cluster_tag;
@@ -80,6 +91,9 @@ class TcpTransport final : public base::Transport {
   // call. The same holds for the peers that set_peers() removes.
   void flush() override;
   void disconnect(base::NodeId peer) override;
+
+  // On the loop lane. A session that rests on a secret which is not accepted any more is made again.
+  void set_secrets(std::string secret_raft, std::vector<std::string> other_secrets);
 
   // Closes everything; after it no callback is called. On the lane it does so at
   // once; another thread waits for the lane. Call it before the lane's own stop().

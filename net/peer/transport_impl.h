@@ -65,6 +65,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   bool send(base::NodeId id, base::Channel channel, base::SharedBytes frame);
   void flush();
   void disconnect(base::NodeId id);
+  void set_secrets(std::string secret_raft, std::vector<std::string> other_secrets);
   void stop();
   [[nodiscard]] bool is_up(base::NodeId id) const;
   [[nodiscard]] const std::string& address() const { return address_; }
@@ -98,6 +99,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
     std::size_t tries = 0;              // of both addresses
     std::string host;                   // of the address that is dialled now
     bool without_tls = false;           // the next attempt: the peer does not speak it
+    std::size_t only_secret = 0;        // the next attempt proves only this secret, from 1; 0: all
     base::Micros called_at = 0;         // when it, or somebody in its name, last dialled
     std::vector<std::pair<base::Channel, base::SharedBytes>> early;  // sent by the handler inside its on_up
     [[nodiscard]] bool idle() const { return !channels[0] && !channels[1]; }
@@ -145,6 +147,8 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
 
   // Sessions.
   void admit(const std::shared_ptr<Connection>& connection);
+  void take_call(const std::shared_ptr<Connection>& connection) const;
+  [[nodiscard]] bool accepts(const std::string& secret) const;
   Peer* guest(base::NodeId id);
   // False: the own call of this moment counts, and theirs is refused.
   bool give_way(Peer& peer);
@@ -174,6 +178,8 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   void look_up(Peer& peer, const std::string& host, std::uint16_t port);
   void found(base::NodeId id, std::uint64_t generation, int status, const std::vector<sockaddr_storage>& addresses);
   void connect(Peer& peer, const sockaddr* address);
+  [[nodiscard]] Identity identity_for(const Peer& peer) const;
+  bool dial_with_next_secret(Peer& peer);
   base::Result<Connection::Tls> tls_to(const Peer& peer);
   void dial_failed(Peer& peer, const base::Error& error);
 
@@ -183,7 +189,7 @@ class TcpTransport::Impl final : public ConnectionOwner, public std::enable_shar
   void report(base::NodeId about, const base::Error& error, const std::string& reason = {});
 
   LoopLane& lane_;
-  const TransportOptions options_;
+  TransportOptions options_;
   const std::string address_;
   int listener_fd_;
   std::optional<Acceptor> acceptor_;

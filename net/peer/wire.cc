@@ -135,7 +135,7 @@ base::Result<Greeting> decode_greeting(base::ByteView bytes) {
   greeting.version = in.u16();
   const std::uint8_t mode = in.u8();
   const std::uint8_t channel = in.u8();
-  if (mode != static_cast<std::uint8_t>(Mode::kCrc) && mode != static_cast<std::uint8_t>(Mode::kMac))
+  if (mode < static_cast<std::uint8_t>(Mode::kCrc) || mode > static_cast<std::uint8_t>(Mode::kCall))
     return malformed("mode");
   if (!valid_channel(channel)) return malformed("channel of a greeting");
   if (in.u32() != 0) return malformed("reserved bytes of a greeting");

@@ -52,8 +52,9 @@ std::size_t payload_size_max(FrameKind kind, base::Channel channel);
 base::Bytes bare_frame(FrameKind kind, base::Channel channel, base::ByteView payload);
 
 enum class Mode : std::uint8_t {
-  kCrc = 1,  // no secret: loopback only
-  kMac = 2,  // secret: mutual proof, a MAC on every frame
+  kCrc = 1,   // no secret: loopback only
+  kMac = 2,   // secret: mutual proof, a MAC on every frame
+  kCall = 3,  // no node, but one request of a command, over TLS (net/peer/call.h)
 };
 
 // The first thing that each side says. The proofs and keys cover both greetings, byte for byte.

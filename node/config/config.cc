@@ -166,6 +166,7 @@ bool needs_its_variable(const std::string& key) { return key == "secret_raft" ||
 std::optional<std::string> read_variable(const ConfigEntry& entry, const Environment& environment) {
   const std::string variable = variable_of(entry);
   if (variable.empty()) return std::nullopt;
+  if (entry.name.ends_with("_previous") && variable != "SECRETS") return environment(variable).value_or("");
   if (needs_its_variable(entry.name)) return environment(variable).value_or(variable == "SECRETS" ? "$SECRETS" : "");
   const std::string value = variable == "SECRETS" ? "" : environment(variable).value_or("");
   return value.empty() ? std::nullopt : std::optional(value);
@@ -214,11 +215,46 @@ Status find_secrets(const Table& table, const std::set<std::string>& wanted, con
   return {};
 }
 
+// A key that only a later release knows is left out, so that a downgrade works.
+Status take_saved_keys(const FoundValues& found, Config& config) {
+  if (found.saved.empty()) return {};
+  HQL_ASSIGN(table, read_config_text(found.saved, found.saved_origin, [](const Context&) { return base::ok(); }));
+  for (const ConfigEntry& entry : table) {
+    const ConfigKey* const key = find_key(entry.name);
+    if (key == nullptr) continue;
+    const bool may_be_empty = key->holds_secret() || std::string_view(key->type) == "list";
+    if (may_be_empty ? !key->get(config).empty() : config.given(entry.name)) continue;
+
+    HQL_TRY(key->set({found.saved_origin, entry.name}, entry.value, config));
+    config.secret_origins[entry.name] = found.saved_origin;
+    config.overridden.erase(entry.name);  // by an empty variable
+  }
+  return {};
+}
+
+// A variable cannot change while the node runs. So a secret of the folder has its previous value there, or none.
+Status take_secrets_dir(const SecretSource& source, Config& config) {
+  if (!source || config.secrets_dir.empty()) return {};
+  for (const std::string name : {"secret_raft", "secret_api"}) {
+    HQL_ASSIGN(current, source(config, name));
+    if (!current) continue;
+    HQL_ASSIGN(previous, source(config, name + "_previous"));
+    for (const auto& [key, secret] :
+         {std::pair(name, *current), std::pair(name + "_previous", previous.value_or(FoundSecret()))}) {
+      HQL_TRY(find_key(key)->set({secret.origin, key}, Raw(secret.text), config));
+      config.overridden.erase(key);
+      if (!secret.origin.empty()) config.secret_origins[key] = secret.origin;
+    }
+  }
+  return {};
+}
+
 // If only one of the two keys is given, the other one is in proportion to it, up to 1 s and 100 ms.
 void complete_timeouts(Config& config) {
   constexpr int kHeartbeatsInElection = 10;
-  const bool election = config.given("election_timeout_ms");
-  const bool heartbeat = config.given("heartbeat_ms");
+  const auto is_set = [&config](const char* key) { return config.given(key) || config.secret_origins.contains(key); };
+  const bool election = is_set("election_timeout_ms");
+  const bool heartbeat = is_set("heartbeat_ms");
   if (election && !heartbeat) config.heartbeat_ms = std::min(config.election_timeout_ms / kHeartbeatsInElection, 100);
   if (heartbeat && !election)
     config.election_timeout_ms =
@@ -249,7 +285,7 @@ bool Config::lists(base::NodeId id) const {
 }
 
 Result<Config> parse_config(const std::string& content, const std::string& source, const Environment& environment,
-                            const SecretSource& secrets) {
+                            const SecretSource& secrets, const FoundValues& found) {
   const auto known = [](const Context& at) {
     const bool is_known = find_key(at.key) != nullptr || why_unused(at.key) != nullptr;
     return is_known ? base::ok() : Status(unknown_key(at.source, at.key));
@@ -278,7 +314,9 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
     HQL_TRY(set(key, {"environment", variable}, Raw(*value)));
     config.overridden.insert(key.name);
   }
+  HQL_TRY(take_secrets_dir(found.in_secrets_dir, config));
   HQL_TRY(find_secrets(table, kept_apart, secrets, config));
+  HQL_TRY(take_saved_keys(found, config));
   take_aws_variables(environment, config);
   if (config.in_stateful_set()) HQL_TRY(take_id_from_host(config, table, environment));
   if (config.like_hiqlite()) take_hiqlite_defaults(config);

@@ -22,6 +22,15 @@ struct NodeAddress {
   std::string api_addr;   // host:port
 };
 
+// The secrets that a running node reloads (server/start/live_secrets.h).
+struct RotatingSecrets {
+  std::string raft;
+  std::string raft_previous;
+  std::string api;
+  std::string api_previous;
+  bool operator==(const RotatingSecrets&) const = default;
+};
+
 struct Config {
   std::string
       defaults;  // "hiqlite": its defaults and meanings (node/config/hiqlite_keys.h); "libhiqlite" or empty: ours
@@ -35,6 +44,9 @@ struct Config {
   std::string filename_db = "hiqlite.db";  // database of hql_* calls on an unmanaged connection
   std::string secret_raft;
   std::string secret_api;
+  std::string secret_raft_previous;  // accepted too, during a rotation
+  std::string secret_api_previous;
+  std::string secrets_dir;             // a file for each of these four, named like its variable
   std::string secrets_file;            // TOML with the two secrets; empty: they are elsewhere
   std::string api_users_file;          // JSON, the users of the HTTP API; empty: `secret_api` alone logs in
   std::string log_sync = "immediate";  // or interval_<ms>, 1..60000
@@ -120,9 +132,14 @@ struct Config {
   std::string source;                // file name for messages, or "(defaults)"
   std::set<std::string> written;     // keys that `source` gave
   std::set<std::string> overridden;  // keys that HQL_<KEY> of the environment gave
-  // Secrets that are neither in `source` nor in HQL_<KEY>: the key, and where it is ("/run/credentials/x/secret_api").
+  // Secrets and saved keys that are neither in `source` nor in HQL_<KEY>: the key, and where it is ("/run/credentials/x/secret_api").
   std::map<std::string, std::string> secret_origins;
+  // Reads them again from where they were; blocking, any thread. Empty: no file can change them.
+  std::function<base::Result<RotatingSecrets>()> reload_secrets;
 
+  [[nodiscard]] RotatingSecrets rotating_secrets() const {
+    return {secret_raft, secret_raft_previous, secret_api, secret_api_previous};
+  }
   // The key was set, in whatever place.
   [[nodiscard]] bool given(const std::string& key) const { return written.contains(key) || overridden.contains(key); }
   // 0: a write counts when it is on the disk. Else it counts when the operating system has it, and is synced so long after.
@@ -153,11 +170,18 @@ struct FoundSecret {
 using SecretSource =
     std::function<base::Result<std::optional<FoundSecret>>(const Config& config, const std::string& key)>;
 
+// Values from files that the configuration leads to.
+struct FoundValues {
+  std::string saved;  // JSON with keys that apply unless something else gives them (server/start/saved_settings.h)
+  std::string saved_origin;     // its file
+  SecretSource in_secrets_dir;  // what it finds wins over everything else
+};
+
 // `text` is TOML, or JSON when it begins with '{'. `source` is named in errors: `node1.toml: nodes[2] "3 host:8100": expected ...`.
 // kConfig: unknown keys (with a suggestion), wrong types, values out of range, duplicate ids, own id missing in nodes, weak secrets.
 // Errors never quote a secret. One that is written "$NAME" is the value of that variable.
 base::Result<Config> parse_config(const std::string& text, const std::string& source, const Environment& environment,
-                                  const SecretSource& secrets = {});
+                                  const SecretSource& secrets = {}, const FoundValues& found = {});
 // Every key with its value as text, secrets as "***"; for hql_config and check-config.
 struct ConfigRow {
   std::string key;
@@ -174,5 +198,8 @@ base::Status valid_address(const std::string& what, const std::string& address);
 std::string toml_string(const std::string& text);
 // A commented TOML file for node `id` of a cluster of `count` nodes on this host from `first_port` (generate-config).
 std::string generate_config(int id, int count, const std::string& data_dir, int first_port, const std::string& secret);
+// The same for node `id` of `hosts`. With `secret_api` it also turns TLS on. Nodes that share a host get the next ports.
+std::string generate_config(int id, const std::vector<std::string>& hosts, const std::string& data_dir, int first_port,
+                            const std::string& secret_raft, const std::string& secret_api);
 
 }  // namespace node

@@ -13,10 +13,15 @@ namespace {
 
 // ConfigKey::get() hides these.
 constexpr std::pair<std::string_view, std::string Config::*> kHidden[] = {
-    {"secret_raft", &Config::secret_raft},           {"secret_api", &Config::secret_api},
-    {"tls_key_password", &Config::tls_key_password}, {"s3_secret", &Config::s3_secret},
-    {"s3_session_token", &Config::s3_session_token}, {"webhook_url", &Config::webhook_url},
-    {"webhook_secret", &Config::webhook_secret}};
+    {"secret_raft", &Config::secret_raft},
+    {"secret_api", &Config::secret_api},
+    {"tls_key_password", &Config::tls_key_password},
+    {"s3_secret", &Config::s3_secret},
+    {"s3_session_token", &Config::s3_session_token},
+    {"webhook_url", &Config::webhook_url},
+    {"webhook_secret", &Config::webhook_secret},
+    {"secret_raft_previous", &Config::secret_raft_previous},
+    {"secret_api_previous", &Config::secret_api_previous}};
 
 std::string value_of(const ConfigKey& key, const Config& config) {
   for (const auto& [name, member] : kHidden)
@@ -49,6 +54,8 @@ const char* what_is_missing(std::string_view key, const Config& config) {
   if (key.starts_with("webhook_") && config.webhook_url.empty()) return "webhook_url";
   if (key == "rate_limit_db_burst" && config.rate_limit_db_rps == 0) return "rate_limit_db_rps";
   if (key == "rate_limit_cache_burst" && config.rate_limit_cache_rps == 0) return "rate_limit_cache_rps";
+  if (key == "secret_raft_previous" && config.secret_raft.empty()) return "secret_raft";
+  if (key == "secret_api_previous" && config.secret_api.empty()) return "secret_api";
   if (key == "tls_key_password" && config.tls_raft_key.empty() && config.tls_api_key.empty())
     return "tls_raft_key or tls_api_key";
   if (key == "tls_raft_danger_tls_no_verify" && !config.raft_tls()) return "tls_raft_cert";

@@ -88,6 +88,17 @@ std::string file_of(const Config& config) {
   return config.*Member;
 }
 
+template <std::string Config::*Member>
+Status set_secret(const Context& at, const Raw& raw, Config& config) {
+  HQL_ASSIGN(value, secret(at, raw));
+  config.*Member = value;
+  return {};
+}
+template <std::string Config::*Member>
+std::string secret_of(const Config& config) {
+  return hidden(config.*Member);
+}
+
 // "/prod/app" becomes "prod/app/". Proxies and servers that keep objects as files disagree on what "a//b" and "a/../b" mean.
 Status set_s3_prefix(const Context& at, const Raw& raw, Config& config) {
   constexpr std::size_t kSizeMax = 512;  // half of the 1024 bytes that S3 allows for a key
@@ -184,21 +195,19 @@ const ConfigKey kKeys[] = {
     {"secret_raft", "secret",
      "Authenticates the nodes to each other; the same on all, 16 characters or more. Required for a cluster, and to "
      "listen beyond loopback.",
-     [](const Context& at, const Raw& raw, Config& c) -> Status {
-       HQL_ASSIGN(value, secret(at, raw));
-       c.secret_raft = value;
-       return {};
-     },
-     [](const Config& c) { return hidden(c.secret_raft); }},
+     set_secret<&Config::secret_raft>, secret_of<&Config::secret_raft>},
     {"secret_api", "secret",
      "The HTTP password with all permissions, 16 characters or more. Without it or api_users_file, HTTP listens on "
      "loopback only.",
-     [](const Context& at, const Raw& raw, Config& c) -> Status {
-       HQL_ASSIGN(value, secret(at, raw));
-       c.secret_api = value;
-       return {};
-     },
-     [](const Config& c) { return hidden(c.secret_api); }},
+     set_secret<&Config::secret_api>, secret_of<&Config::secret_api>},
+    {"secret_raft_previous", "secret", "A second secret_raft that is accepted too, during a rotation.",
+     set_secret<&Config::secret_raft_previous>, secret_of<&Config::secret_raft_previous>},
+    {"secret_api_previous", "secret", "A second secret_api that is accepted too, during a rotation.",
+     set_secret<&Config::secret_api_previous>, secret_of<&Config::secret_api_previous>},
+    {"secrets_dir", "path",
+     "A folder with the files HQL_SECRET_RAFT and HQL_SECRET_API, and those with _PREVIOUS, as Kubernetes mounts a "
+     "Secret. They win over the variables.",
+     set_file<&Config::secrets_dir>, file_of<&Config::secrets_dir>},
     {"secrets_file", "path", "A TOML file with the keys that hold secrets, readable only by the node's user.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.secrets_file); },
      [](const Config& c) { return c.secrets_file; }},

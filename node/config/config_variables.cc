@@ -34,8 +34,8 @@ constexpr Alias kAliases[] = {{"ENC_KEYS", "enc_keys", "one key on each line"},
                               {"HQL_RL_CACHE_BURST", "rate_limit_cache_burst", kRate}};
 
 // Variables that the product reads and that set no key.
-constexpr const char* kOtherVariables[] = {"HQL_BIN", "HQL_CONFIG", "HQL_ENC_KEYS_FROM", "HQL_FAULT",
-                                           "HQL_NO_DEEPBIND"};
+constexpr const char* kOtherVariables[] = {"HQL_BIN",        "HQL_CONFIG",          "HQL_ENC_KEYS_FROM", "HQL_FAULT",
+                                           "HQL_JOIN_TOKEN", "HQL_JOIN_TOKEN_FILE", "HQL_NO_DEEPBIND"};
 
 constexpr std::string_view kVariablePrefix = "HQL_";
 constexpr char kSpaces[] = " \t\r\n";
@@ -203,10 +203,10 @@ base::Result<Variables> parse_key_file(std::string_view text, const ConfigPlace&
 std::string variable_name(const std::string& key) { return std::string(kVariablePrefix) + base::upper_case(key); }
 
 base::Result<Config> parse_config_with(const std::string& text, const std::string& source, const Variables& variables,
-                                       const SecretSource& secrets) {
+                                       const SecretSource& secrets, const FoundValues& found) {
   Variables own = variables;
   for (const Alias& alias : kAliases) HQL_TRY(apply_alias(alias, own));
-  return parse_config(text, source, lookup_in(own), secrets);
+  return parse_config(text, source, lookup_in(own), secrets, found);
 }
 
 std::vector<std::string> config_warnings(const Config& config, const std::string& text, const Variables& variables) {

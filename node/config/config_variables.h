@@ -19,7 +19,7 @@ std::string variable_name(const std::string& key);
 // parse_config() with `variables` as its environment. It also obeys hiqlite's names.
 // kConfig also when two names of one key have different values.
 base::Result<Config> parse_config_with(const std::string& text, const std::string& source, const Variables& variables,
-                                       const SecretSource& secrets = {});
+                                       const SecretSource& secrets = {}, const FoundValues& found = {});
 
 // One warning for each HQL_* variable that has no effect, and for each of hiqlite's names that overrides a key of the configuration `text`.
 std::vector<std::string> variable_warnings(const std::string& text, const std::string& source,

@@ -65,8 +65,10 @@ bool of_node(const std::filesystem::path& path) {
                                     "superseded",
                                     "importers",
                                     "sessions",
+                                    "server.cluster",
                                     "server.protection"};
   const std::string name = path.filename().string();
+  if (name.starts_with("server.token.")) return true;
   // Marks (server/mark.h) are empty, unlike a program's users.db. One may just have gone.
   if (struct stat info{}; name.starts_with("users.") || name.starts_with("writers."))
     return ::lstat(path.c_str(), &info) != 0 || info.st_size == 0;

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <filesystem>
+#include <memory>
 #include <utility>
 
 #include "base/log.h"
@@ -15,6 +16,8 @@
 #include "server/start/data_dir_place.h"
 #include "server/start/home_path.h"
 #include "server/start/launcher_variables.h"
+#include "server/start/own_name.h"
+#include "server/start/saved_settings.h"
 #include "server/start/secrets.h"
 
 namespace server {
@@ -49,18 +52,15 @@ base::Result<node::Variables> read_variables(Secrets wanted, std::vector<std::st
   return variables;
 }
 
-// Paths of extensions are absolute: connections are opened long after the start, and also by other processes.
-void make_absolute(std::vector<std::string>& paths) {
-  for (std::string& path : paths) {
-    std::error_code no_directory;
-    const std::string whole = std::filesystem::absolute(path, no_directory).string();
-    if (!no_directory) path = whole;
-  }
+// For files that are opened long after the start, or by other processes. An empty path stays empty.
+std::string absolute_of(const std::string& path) {
+  std::error_code no_directory;
+  const std::string whole = std::filesystem::absolute(path, no_directory).string();
+  return no_directory ? path : whole;
 }
 
-base::Result<node::Config> parse_text(const std::string& text, const std::string& source,
-                                      const node::Variables& variables, const node::SecretSource& secrets,
-                                      std::vector<std::string>& warnings) {
+void warn_of_variables(const std::string& text, const std::string& source, const node::Variables& variables,
+                       std::vector<std::string>& warnings) {
   for (std::string& warning : node::variable_warnings(text, source, variables)) warnings.push_back(std::move(warning));
   for (const char* const name : {".env", "hiqlite.env"}) {
     struct stat info {};
@@ -69,10 +69,6 @@ base::Result<node::Config> parse_text(const std::string& text, const std::string
     if (auto warning = node::dotenv_warning(dotenv ? *dotenv : "", name, variables); !warning.empty())
       warnings.push_back(std::move(warning));
   }
-  auto config = node::parse_config_with(text, source, variables, secrets);
-  if (!config) return config;
-  for (std::string& warning : node::config_warnings(*config, text, variables)) warnings.push_back(std::move(warning));
-  return config;
 }
 
 // The place of the path that `key` has. `file`: the configuration file, or empty. A relative path in it is beside it.
@@ -119,23 +115,96 @@ base::Error not_a_file(const std::string& path, const std::string& why) {
       "the configuration that was given is neither a file nor JSON text, which begins with \"{\"; " + what);
 }
 
+using Found = base::Result<std::optional<node::FoundSecret>>;
+
+std::string credentials_of(const node::Variables& variables) {
+  const auto folder = variables.find("CREDENTIALS_DIRECTORY");
+  return folder != variables.end() ? folder->second : "";
+}
+
 // `path`: of the configuration file, or empty. `warnings` must outlive the result.
-node::SecretSource secret_source(const std::string& path, Secrets wanted, std::vector<std::string>& warnings) {
-  using Found = base::Result<std::optional<node::FoundSecret>>;
-  return [path, wanted, &warnings](const node::Config& known, const std::string& key) -> Found {
+node::SecretSource secret_source(const std::string& path, const std::string& credentials, Secrets wanted,
+                                 std::vector<std::string>& warnings) {
+  return [path, credentials, wanted, &warnings](const node::Config& known, const std::string& key) -> Found {
     const bool essential = key == "secret_raft" || key == "secret_api";
     if (wanted == Secrets::kSpared && essential)
       return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
-    node::Config placed = known;
-    placed.secrets_file = place_path("secrets_file", known.secrets_file, path, known, warnings);
-    Found found = find_secret(placed, key);
+    Found found = find_secret(place_path("secrets_file", known.secrets_file, path, known, warnings), credentials, key);
     if (found || essential) return found;
     if (warnings.empty() || warnings.back() != found.error().message) warnings.push_back(found.error().message);
     if (wanted == Secrets::kSpared) return std::optional(node::FoundSecret{"", "(not readable)"});
     // A configuration that has both essential secrets starts without its secrets_file, as in every release.
-    placed.secrets_file.clear();
-    return find_secret(placed, key);
+    return find_secret("", credentials, key);
   };
+}
+
+// Where the secrets of a node come from. Paths are absolute, and no function here reads the environment, so any thread may use this later.
+struct SecretPlaces {
+  std::string file;  // empty: the configuration is `text`
+  std::string text;
+  std::string source;
+  node::Variables variables;
+  std::string secrets_file;
+  std::string secrets_dir;
+  std::string data_dir;
+};
+
+base::Result<node::RotatingSecrets> reload_secrets(const SecretPlaces& places) {
+  // A program may delete its configuration file after the start.
+  const bool has_file = !places.file.empty() && ::access(places.file.c_str(), F_OK) == 0;
+  if (!has_file && !places.file.empty()) return node::RotatingSecrets();
+  HQL_ASSIGN(text, has_file ? read_text(places.file) : places.text);
+  HQL_ASSIGN(saved, read_saved_text(places.data_dir));
+  const auto apart = [&](const node::Config&, const std::string& key) -> Found {
+    const std::string credentials = credentials_of(places.variables);
+    Found found = find_secret(places.secrets_file, credentials, key);
+    return found || key == "secret_raft" || key == "secret_api" ? found : find_secret("", credentials, key);
+  };
+  const auto in_dir = [&](const node::Config&, const std::string& key) {
+    return places.secrets_dir.empty() ? Found(std::nullopt) : find_in_secrets_dir(places.secrets_dir, key);
+  };
+  HQL_ASSIGN(config, node::parse_config_with(text, places.source, places.variables, apart,
+                                             {saved, saved_settings_path(places.data_dir), in_dir}));
+  return config.rotating_secrets();
+}
+
+// `file`: the configuration file, or empty. Its saved keys are in data_dir, which only a first parse tells.
+base::Result<node::Config> parse_text(const std::string& file, const std::string& text, const std::string& source,
+                                      const node::Variables& variables, Secrets wanted,
+                                      std::vector<std::string>& warnings) {
+  warn_of_variables(text, source, variables, warnings);
+  const node::SecretSource secrets = secret_source(file, credentials_of(variables), wanted, warnings);
+  node::FoundValues found;
+  if (wanted == Secrets::kNeeded)
+    found.in_secrets_dir = [&](const node::Config& known, const std::string& key) {
+      return find_in_secrets_dir(place_path("secrets_dir", known.secrets_dir, file, known, warnings), key);
+    };
+  HQL_ASSIGN(config, node::parse_config_with(text, source, variables, secrets, found));
+  std::vector<std::string> unsaid;
+  node::Config placed = config;
+  HQL_TRY(place_paths(file, file.empty() ? "" : text, placed, unsaid));
+  const auto saved = read_saved_text(placed.data_dir);
+  if (!saved && wanted == Secrets::kNeeded) return saved.error();
+  if (saved && !saved->empty()) {
+    found.saved = *saved;
+    found.saved_origin = saved_settings_path(placed.data_dir);
+    HQL_ASSIGN(complete, node::parse_config_with(text, source, variables, secrets, found));
+    config = std::move(complete);
+  }
+  for (std::string& warning : node::config_warnings(config, text, variables)) warnings.push_back(std::move(warning));
+  if (std::string warning = plaintext_warning(config); !warning.empty()) warnings.push_back(std::move(warning));
+  HQL_TRY(place_paths(file, file.empty() ? "" : text, config, warnings));
+  const bool has_files = !file.empty() || !found.saved.empty() || !config.secrets_file.empty() ||
+                         !config.secrets_dir.empty() || !credentials_of(variables).empty();
+  if (wanted == Secrets::kSpared || !has_files || config.rotating_secrets() == node::RotatingSecrets()) return config;
+  const auto place = [&](const char* key, const std::string& path) {
+    return absolute_of(place_path(key, path, file, config, unsaid));
+  };
+  const auto places = std::make_shared<const SecretPlaces>(  // shared by the copies of the configuration
+      SecretPlaces{absolute_of(file), text, source, variables, place("secrets_file", config.secrets_file),
+                   place("secrets_dir", config.secrets_dir), absolute_of(config.data_dir)});
+  config.reload_secrets = [places] { return reload_secrets(*places); };
+  return config;
 }
 
 base::Result<node::Config> parse_file(const std::string& given, const node::Variables& variables, Secrets wanted,
@@ -147,18 +216,14 @@ base::Result<node::Config> parse_file(const std::string& given, const node::Vari
   const std::string path = place_at_home("", given, given, unsaid);
   const auto text = read_text(path);
   if (!text) return not_a_file(path, text.error().message);
-  HQL_ASSIGN(config, parse_text(*text, path, variables, secret_source(path, wanted, warnings), warnings));
-  HQL_TRY(place_paths(path, *text, config, warnings));
-  return config;
+  return parse_text(path, *text, path, variables, wanted, warnings);
 }
 
 base::Result<node::Config> read_config(const std::optional<std::string>& given, Secrets secrets,
                                        std::vector<std::string>& found) {
   HQL_ASSIGN(variables, read_variables(secrets, found));
-  const auto without_file = [&](const std::string& text, const std::string& source) -> base::Result<node::Config> {
-    HQL_ASSIGN(parsed, parse_text(text, source, variables, secret_source("", secrets, found), found));
-    HQL_TRY(place_paths("", "", parsed, found));
-    return parsed;
+  const auto without_file = [&](const std::string& text, const std::string& source) {
+    return parse_text("", text, source, variables, secrets, found);
   };
   if (given) {
     const auto first = given->find_first_not_of(" \t\r\n");
@@ -181,7 +246,7 @@ base::Result<node::Config> find_config(const std::optional<std::string>& given, 
                                        std::vector<std::string>* warnings) {
   std::vector<std::string> unwanted;
   HQL_ASSIGN(config, read_config(given, secrets, warnings != nullptr ? *warnings : unwanted));
-  make_absolute(config.extensions);
+  for (std::string& path : config.extensions) path = absolute_of(path);
   HQL_ASSIGN(doubt, check_other_default(config));
   if (!doubt.empty() && warnings != nullptr) warnings->push_back(doubt);
   return config;

@@ -43,4 +43,20 @@ std::string api_name_trouble(const node::Config& config) {
   return name_trouble(api_listen_address(config), "listen_addr_api");
 }
 
+std::string plaintext_warning(const node::Config& config) {
+  if (config.embedded() || all_nodes_share_a_host(config) || (config.raft_tls() && !config.tls_raft_optional))
+    return "";
+  std::vector<std::string> addresses = config.join;
+  for (const node::NodeAddress& each : config.nodes) addresses.push_back(each.raft_addr);
+  const auto is_local = [](const std::string& text) {
+    const auto address = net::parse_address(text, "");
+    return !address || net::is_loopback(*address) || names_loopback(address->host);
+  };
+  if (std::all_of(addresses.begin(), addresses.end(), is_local)) return "";
+  if (config.tls_raft_optional)
+    return "tls_raft_optional lets all data travel unencrypted between the machines; remove it when every node has TLS";
+  return "all data travels unencrypted between the machines of this cluster; set tls_auto_certificates = true "
+         "(docs/operations/security.md, \"Turn TLS on in a running cluster\")";
+}
+
 }  // namespace server

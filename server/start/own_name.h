@@ -13,4 +13,7 @@ namespace server {
 std::string raft_name_trouble(const node::Config& config);
 std::string api_name_trouble(const node::Config& config);
 
+// The warning for a node that speaks with other machines without TLS. Empty: it does not.
+std::string plaintext_warning(const node::Config& config);
+
 }  // namespace server

@@ -10,6 +10,7 @@
 #include "base/os/posix_env.h"
 #include "node/config/config_keys.h"
 #include "node/config/config_text.h"
+#include "node/config/config_variables.h"
 
 namespace server {
 namespace {
@@ -70,17 +71,25 @@ base::Result<std::string> in_secrets_file(const std::string& path, const std::st
 
 }  // namespace
 
-base::Result<std::optional<node::FoundSecret>> find_secret(const node::Config& config, const std::string& key) {
-  if (!config.secrets_file.empty()) {
-    HQL_ASSIGN(secret, in_secrets_file(config.secrets_file, key));
-    if (!secret.empty()) return std::optional(node::FoundSecret{secret, config.secrets_file});
+base::Result<std::optional<node::FoundSecret>> find_secret(const std::string& secrets_file,
+                                                           const std::string& credentials, const std::string& key) {
+  if (!secrets_file.empty()) {
+    HQL_ASSIGN(secret, in_secrets_file(secrets_file, key));
+    if (!secret.empty()) return std::optional(node::FoundSecret{secret, secrets_file});
   }
-  const char* const folder = ::getenv("CREDENTIALS_DIRECTORY");
-  const std::string path = folder != nullptr ? std::string(folder) + "/" + key : "";
+  const std::string path = credentials.empty() ? "" : credentials + "/" + key;
   if (path.empty() || ::access(path.c_str(), F_OK) != 0) return std::optional<node::FoundSecret>();
   HQL_ASSIGN(text, text_of(path));
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
   return std::optional(node::FoundSecret{text, path});
+}
+
+base::Result<std::optional<node::FoundSecret>> find_in_secrets_dir(const std::string& folder, const std::string& key) {
+  if (::access(folder.c_str(), X_OK) != 0) return wrong(folder, "secrets_dir cannot be entered; mount or create it");
+  const std::string path = folder + "/" + node::variable_name(key);
+  if (::access(path.c_str(), F_OK) != 0) return std::optional<node::FoundSecret>();
+  HQL_ASSIGN(text, text_of(path));
+  return text.empty() ? std::nullopt : std::optional(node::FoundSecret{text, path});
 }
 
 }  // namespace server

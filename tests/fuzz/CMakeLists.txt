@@ -48,6 +48,7 @@ fuzz_target(http_users SOURCES http_users.cc DEPS http CANARY_RUNS 50000 LENGTH 
 fuzz_target(config SOURCES config.cc DEPS node CANARY_RUNS 50000 LENGTH 2048)
 fuzz_target(s3_answers SOURCES s3_answers.cc DEPS backup CANARY_RUNS 50000 LENGTH 512)
 fuzz_target(activity_rows SOURCES activity_rows.cc DEPS server CANARY_RUNS 50000 LENGTH 128)
+fuzz_target(join_token SOURCES join_token.cc DEPS server CANARY_RUNS 50000 LENGTH 128)
 fuzz_target(cgroup SOURCES cgroup.cc DEPS base CANARY_RUNS 50000 LENGTH 128)
 fuzz_target(cron SOURCES cron.cc DEPS backup CANARY_RUNS 50000 LENGTH 64)
 fuzz_target(hiqlite_files SOURCES hiqlite_files.cc DEPS exec backup CANARY_RUNS 50000 LENGTH 2560)

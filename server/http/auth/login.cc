@@ -96,6 +96,22 @@ Login::Verdict Login::refuse(Refusal refusal) {
   return {Verdict::Kind::kRefused, std::move(refusal)};
 }
 
+void Login::take_new_secrets() {
+  if (!source_) return;
+  const auto before = std::exchange(secrets_, source_());
+  if (before == secrets_) return;
+  ++secret_changes_;
+  secret_ = secrets_->current;
+  if (!secrets_->of_sessions.empty()) sessions_.use_secrets(secrets_->of_sessions);
+}
+
+bool Login::is_secret(const std::string& given) const {
+  const auto matches = [&given](const std::string& secret) {
+    return !secret.empty() && (same_secret(given, secret) || same_secret(given, without_spaces_around(secret)));
+  };
+  return matches(secret_) || (secrets_ && std::any_of(secrets_->others.begin(), secrets_->others.end(), matches));
+}
+
 Passwords::Answer Login::check_user(const Users& users, const Given& given, const std::string& address,
                                     base::Micros now, const base::Task& again) {
   const auto user = users.find(given.user);
@@ -159,6 +175,8 @@ Login::Verdict Login::check(const Request& request, const std::string& address, 
     proof.caller = owner_;
     return {};
   }
+  take_new_secrets();
+  if (proof.caller == owner_ && proof.secret_changes != secret_changes_) proof = {};
   const SharedUsers users = users_.users(now);
   const std::string authorization(request.header("authorization"));
   if (authorization.empty() && check_session(request, users, proof)) return {};
@@ -182,9 +200,8 @@ Login::Verdict Login::check(const Request& request, const std::string& address, 
                    {{"Retry-After", seconds}}});
   }
   const auto given = read_authorization(authorization);
-  if (given && !secret_.empty() &&
-      (same_secret(given->secret, secret_) || same_secret(given->secret, without_spaces_around(secret_)))) {
-    proof = {authorization, given->bearer ? "bearer" : given->user, given->bearer, owner_, users, {}};
+  if (given && is_secret(given->secret)) {
+    proof = {authorization, given->bearer ? "bearer" : given->user, given->bearer, owner_, users, {}, secret_changes_};
     return {};
   }
   const auto answer = given ? check_user(*users, *given, address, now, again) : Passwords::Answer::kWrong;

@@ -4,10 +4,12 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/lane.h"
@@ -39,6 +41,13 @@ class WrongPasswords {
   std::map<std::string, base::Micros> free_at_;  // when all its wrong passwords are forgotten
 };
 
+// The secrets of a node at one moment.
+struct LoginSecrets {
+  std::string current;              // secret_api
+  std::vector<std::string> others;  // accepted too, during a rotation
+  std::string of_sessions;          // see Sessions
+};
+
 class Login {
  public:
   // What one connection has proved. A connection that has logged in does not suffer when others at its address guess.
@@ -49,6 +58,7 @@ class Login {
     std::shared_ptr<const Caller> caller;  // shared with the requests of the connection
     SharedUsers users = nullptr;           // the file as it was then: another version may have other permissions
     std::optional<Session> session = {};   // by a cookie: a browser sends it also when another page wants it to
+    std::uint64_t secret_changes = 0;      // before it
   };
   struct Verdict {
     enum class Kind : std::uint8_t { kIn, kRefused, kLater };
@@ -57,6 +67,9 @@ class Login {
   };
 
   Login(std::string secret, UsersFile users, Sessions sessions);
+  // Before the server starts. From then on `source` gives the secrets for each request; it returns the same object until they change.
+  using SecretsSource = std::function<std::shared_ptr<const LoginSecrets>()>;
+  void follow(SecretsSource source) { source_ = std::move(source); }
   [[nodiscard]] bool needed() const { return !secret_.empty() || users_.configured(); }
   // `address` is of the client (client_address()). kIn: `proof` says who it is. kLater: a password is being looked at; `again` is called when that
   // is done, on any thread, and then the caller asks once more.
@@ -83,10 +96,15 @@ class Login {
   bool check_session(const Request& request, const SharedUsers& users, Proof& proof);
   std::shared_ptr<const Caller> caller_of(const Users& users, const std::string& name);
   Verdict refuse(Refusal refusal);
+  void take_new_secrets();
+  [[nodiscard]] bool is_secret(const std::string& given) const;
   Passwords::Answer check_user(const Users& users, const Given& given, const std::string& address, base::Micros now,
                                const base::Task& again);
 
-  const std::string secret_;
+  std::string secret_;
+  SecretsSource source_;
+  std::shared_ptr<const LoginSecrets> secrets_;  // shared with the source
+  std::uint64_t secret_changes_ = 0;
   UsersFile users_;
   Sessions sessions_;
   Passwords passwords_;

@@ -30,7 +30,9 @@ std::optional<std::string> text_in(std::string_view digits) {
 
 }  // namespace
 
-Sessions::Sessions(const std::string& secrets, Time time) : time_(std::move(time)) {
+Sessions::Sessions(const std::string& secrets, Time time) : time_(std::move(time)) { use_secrets(secrets); }
+
+void Sessions::use_secrets(const std::string& secrets) {
   std::string secret = secrets;
   for (int i = 0; i < 4; ++i) secret += secrets.empty() ? base::hex16(base::posix_env().random()) : "";
   const auto key = net::derive_key(base::view_of(secret), {}, "hiqlite sessions");

@@ -32,6 +32,8 @@ class Sessions {
 
   // `secrets`: what all nodes of the cluster know and nobody else does; "": a key of this process. `time`: of the cluster.
   Sessions(const std::string& secrets, Time time);
+  // With other secrets than before, all sessions end.
+  void use_secrets(const std::string& secrets);
 
   // What a request has in its cookies; "": nothing of ours.
   [[nodiscard]] std::string token_of(const Request& request) const;

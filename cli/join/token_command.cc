@@ -1,0 +1,174 @@
+// hiqlite token: opens a single-node cluster to other machines, and issues, lists and revokes join tokens (docs/guides/grow.md).
+#include <poll.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <nlohmann/json.hpp>
+
+#include "base/os/posix_env.h"
+#include "base/text/integer.h"
+#include "base/text/utc_time.h"
+#include "cli/command.h"
+#include "cli/join/own_address.h"
+#include "cli/node_files.h"
+#include "net/peer/handshake.h"
+#include "server/join/token.h"
+#include "server/mark.h"
+#include "server/start/saved_settings.h"
+
+namespace cli {
+namespace {
+
+using base::Code;
+
+constexpr base::Micros kTokenHour = 3600 * base::kSecond;
+constexpr base::Micros kTokenLifeMax = kTokenHour * 24 * 365;
+constexpr base::Micros kOpenWaitMax = 20 * base::kSecond;
+constexpr long kTokenAskMs = 2000;
+
+base::Result<base::Micros> token_life(const std::string& text) {
+  constexpr std::pair<char, base::Micros> kUnits[] = {
+      {'s', base::kSecond}, {'m', 60 * base::kSecond}, {'h', kTokenHour}, {'d', 24 * kTokenHour}};
+  const auto count = base::parse_integer<base::Micros>(std::string_view(text).substr(0, text.size() - 1));
+  for (const auto& [letter, unit] : kUnits)
+    if (count && text.back() == letter && *count > 0 && *count <= kTokenLifeMax / unit) return *count * unit;
+  return base::make_error(Code::kArgument,
+                          "--expires \"" + text + "\": expected a time such as 30m, 24h or 7d, of at most 365d");
+}
+
+base::Status list_tokens(const node::Config& config) {
+  HQL_ASSIGN(records, server::list_token_records(config.data_dir));
+  for (const server::TokenRecord& record : records) {
+    const bool is_over = record.expires <= base::posix_env().wall_clock();
+    const std::string replaces = record.replaces ? "  replaces node " + std::to_string(record.replaces.value) : "";
+    std::printf("%s  %s %sZ%s\n", server::token_id_text(record.id).c_str(), is_over ? "expired" : "expires",
+                base::utc_text(record.expires / base::kSecond).c_str(), replaces.c_str());
+  }
+  if (records.empty()) tell_user("this node has no tokens; each node keeps those that it has issued");
+  return {};
+}
+
+base::Status revoke_token(const node::Config& config, const std::string& text) {
+  const auto token = server::parse_token(text);
+  const auto id = token ? token->id : base::parse_integer<std::uint32_t>(text, 16);
+  if (!id) return base::make_error(Code::kArgument, "--revoke: expected a token, or its id from --list");
+  const std::string name = server::token_id_text(*id);
+  if (const auto record = server::read_token_record(config.data_dir, *id);
+      !record && record.error().code == Code::kNotFound)
+    return base::make_error(Code::kNotFound,
+                            "this node has no token " + name + "; revoke it on the node that has issued it");
+  HQL_TRY(server::remove_token_record(config.data_dir, *id));
+  tell_user("the token " + name + " is revoked; nodes that have joined with it stay members");
+  return {};
+}
+
+base::Status remove_expired_tokens(const std::string& data_dir) {
+  HQL_ASSIGN(records, server::list_token_records(data_dir));
+  for (const server::TokenRecord& record : records)
+    if (record.expires <= base::posix_env().wall_clock()) HQL_TRY(server::remove_token_record(data_dir, record.id));
+  return {};
+}
+
+base::Status check_is_lost(const node::Config& config, base::NodeId id) {
+  HQL_ASSIGN(status, rpc::brief_status(asker(config, kTokenAskMs)));
+  const std::string name = "--replace: node " + std::to_string(id.value);
+  bool is_member = false;
+  for (const base::Json& member : status.value("members", base::Json::array()))
+    is_member = is_member || member.value("id", std::uint64_t{0}) == id.value;
+  if (id == config.node_id) return base::make_error(Code::kArgument, name + " is this node; ask another member");
+  if (!is_member) return base::make_error(Code::kArgument, name + " is no member; `hiqlite status` lists them");
+  return {};
+}
+
+// 0: the node does not run, or serves no HTTP.
+std::uint16_t running_api_port(const node::Config& config) {
+  const auto status = rpc::brief_status(asker(config, 0));
+  const auto address = net::parse_address(status ? status->value("api_addr", "") : "", "");
+  return address ? address->port : 0;
+}
+
+// Gives a node without an address one, with secrets and TLS. Keys of its configuration stay in force.
+base::Status open_node(const Parsed& parsed, node::Config config) {
+  config.tls_auto_certificates = config.tls_auto_certificates || !config.given("tls_auto_certificates");
+  config.secret_raft = random_secret();
+  config.secret_api = random_secret();
+  HQL_TRY(server::check_may_issue(config));
+  HQL_ASSIGN(host, parsed.has("address") ? parsed.get("address") : guess_own_host());
+  HQL_ASSIGN(wanted, parse_own_address(host));
+  HQL_ASSIGN(address, choose_ports(wanted, running_api_port(config)));
+  base::Json settings = {{"secret_raft", config.secret_raft},
+                         {"secret_api", config.secret_api},
+                         {"tls_auto_certificates", true},
+                         {"sql_functions", false}};
+  save_own_address(settings, config.node_id, address);
+  HQL_TRY(server::write_saved_settings(config.data_dir, settings));
+  tell_user("opening node " + std::to_string(config.node_id.value) + " to other machines at " +
+            net::to_string(address) + (parsed.has("address") ? "" : " (--address chooses another)") +
+            ". It now has TLS and a login for HTTP, which `hiqlite secret` prints");
+  if (!config.given("sql_functions"))
+    tell_user("programs under `hiqlite run` get no hql_* functions from now on; HQL_SQL_FUNCTIONS=true keeps them");
+  return {};
+}
+
+// A node's own process restarts it when its saved address changes (cli/serve/serve.cc).
+void await_open_node(const node::Config& config) {
+  const std::string address = config.self()->raft_addr;
+  if (server::is_vacant(config.data_dir))
+    return tell_user("the node does not run; the token works once you start it as before");
+  for (const base::Micros end = base::now() + kOpenWaitMax; base::now() < end; ::poll(nullptr, 0, 50)) {
+    const auto status = rpc::brief_status(asker(config, kTokenAskMs));
+    if (status && status->value("raft_addr", "") == address) return;
+  }
+  tell_user("warning: the node does not listen at " + address +
+            " yet. It waits for the end of a long transaction; or a program runs it by hql_start(), and must restart");
+}
+
+base::Status issue_token(const Parsed& parsed, const node::Config& before) {
+  HQL_ASSIGN(life, token_life(parsed.get("expires", "24h")));
+  const base::NodeId replaces(static_cast<std::uint64_t>(parsed.number("replace", 0, 1, UINT16_MAX)));
+  if (replaces) HQL_TRY(check_is_lost(before, replaces));
+  const std::uint64_t cluster = cluster_of(base::posix_env(), before.data_dir);
+  if (cluster == 0)
+    return base::make_error(Code::kNotStarted,
+                            "the node in " + before.data_dir + " belongs to no cluster yet; start it");
+  if (!before.listens()) HQL_TRY(open_node(parsed, before));
+  if (before.listens() && parsed.has("address")) HQL_TRY(move_saved_address(before, parsed.get("address")));
+  HQL_ASSIGN(config, load_config(parsed));
+  HQL_TRY(server::check_may_issue(config));
+  HQL_ASSIGN(address, net::parse_address(config.self()->raft_addr, "nodes"));
+  const auto id = static_cast<std::uint32_t>(base::posix_env().random() % UINT32_MAX + 1);
+  HQL_ASSIGN(secret, net::token_secret(config.secret_raft, id));
+  const server::TokenRecord record{id, base::posix_env().wall_clock() + life, replaces};
+  HQL_TRY(remove_expired_tokens(config.data_dir));
+  HQL_TRY(server::write_token_record(config.data_dir, record));
+  await_open_node(config);
+  if (net::is_loopback(address)) tell_user("only nodes of this machine can reach " + net::to_string(address));
+  if (const auto keys = server::keys_not_passed_on(config); !keys.empty())
+    tell_user("warning: a token does not pass on these keys; set them on each new machine: " + base::dump_json(keys));
+  tell_user("give this token to `hiqlite run --token` or `hiqlite serve --token` on " +
+            (replaces ? "the machine that replaces node " + std::to_string(replaces.value) : "each new machine") +
+            ". It expires at " + base::utc_text(record.expires / base::kSecond) + "Z; keep it secret");
+  std::puts(server::to_string(server::JoinToken{id, cluster, secret, address}).c_str());
+  return {};
+}
+
+}  // namespace
+
+int run_token(const Parsed& parsed) {
+  const bool issues = parsed.has("address") || parsed.has("expires") || parsed.has("replace");
+  if ((parsed.has("list") && (issues || parsed.has("revoke"))) || (parsed.has("revoke") && issues))
+    return usage_error(*parsed.command, "--list and --revoke take no further option");
+  const auto config = load_config(parsed);
+  if (!config) return report(config.error());
+  if (::access((config->data_dir + "/id").c_str(), F_OK) != 0)
+    return report(base::make_error(Code::kNotStarted, "there is no node in " + config->data_dir +
+                                                          " that this user can read; run this where the node was "
+                                                          "started, or give its -c or --data-dir"));
+  const base::Status done = parsed.has("list")     ? list_tokens(*config)
+                            : parsed.has("revoke") ? revoke_token(*config, parsed.get("revoke"))
+                                                   : issue_token(parsed, *config);
+  if (!done && done.error().code == Code::kArgument) return usage_error(*parsed.command, done.error().message);
+  return done ? kOk : report(done.error());
+}
+
+}  // namespace cli

@@ -1,0 +1,104 @@
+// See live_secrets.h.
+#include "server/start/live_secrets.h"
+
+#include <utility>
+
+#include "base/os/posix_env.h"
+#include "net/peer/handshake.h"
+#include "server/start/protection.h"
+
+namespace server {
+namespace {
+
+constexpr base::Micros kSecretLookTime = base::kSecond / 2;
+
+std::string secret_news(const std::string& key, const AcceptedSecret& secret) {
+  if (secret.others().empty()) return key + " was reloaded; no other value is accepted";
+  if (!secret.previous().empty()) return key + " was reloaded; " + key + "_previous is accepted too";
+  return key + " was reloaded; the value before is accepted too, until this node restarts";
+}
+
+}  // namespace
+
+AcceptedSecret::AcceptedSecret(std::string current, std::string previous)
+    : current_(std::move(current)), previous_(current_.empty() ? std::string() : std::move(previous)) {}
+
+bool AcceptedSecret::change(const std::string& current, const std::string& previous) {
+  if (current_.empty() || current.empty() || (current == current_ && previous == previous_)) return false;
+  replaced_.push_back(current_);
+  std::erase(replaced_, current);
+  // Nodes that have seen no change still have the oldest value.
+  if (replaced_.size() >= net::kSecretsMax) replaced_.erase(replaced_.begin() + 1);
+  if (!previous.empty()) replaced_.clear();
+  current_ = current;
+  previous_ = previous;
+  return true;
+}
+
+std::vector<std::string> AcceptedSecret::others() const {
+  return previous_.empty() ? replaced_ : std::vector<std::string>{previous_};
+}
+
+LiveSecrets::LiveSecrets(node::Config config)
+    : config_(std::move(config)),
+      raft_(config_.secret_raft, config_.secret_raft_previous),
+      api_(config_.secret_api, config_.secret_api_previous) {
+  publish();
+}
+
+void LiveSecrets::publish() {
+  auto secrets = std::make_shared<const http::LoginSecrets>(
+      http::LoginSecrets{api_.current(), api_.others(), raft_.current() + api_.current()});
+  const base::MutexLock lock(mutex_);
+  login_ = std::move(secrets);
+}
+
+std::shared_ptr<const http::LoginSecrets> LiveSecrets::login() const {
+  const base::MutexLock lock(mutex_);
+  return login_;
+}
+
+void LiveSecrets::watch(base::Lane& lane, Hooks hooks) {
+  lane_ = &lane;
+  hooks_ = std::move(hooks);
+  if (config_.reload_secrets) look_later();
+}
+
+void LiveSecrets::look_later() {
+  lane_->post_at(base::now() + kSecretLookTime, [this] {
+    look();
+    look_later();
+  });
+}
+
+// An editor may be writing the file. So only what two looks have seen counts.
+void LiveSecrets::look() {
+  const auto found = config_.reload_secrets();
+  const std::string trouble = found ? "" : found.error().message;
+  const auto before = std::exchange(seen_, found ? std::optional(*found) : std::nullopt);
+  if (found && before == seen_) take(*found);
+  if (std::exchange(seen_trouble_, trouble) != trouble || std::exchange(told_trouble_, trouble) == trouble) return;
+  if (!found) hooks_.tell("", "the secrets cannot be reloaded, and stay as they are: " + trouble);
+}
+
+base::Status LiveSecrets::reload() {
+  if (!config_.reload_secrets) return {};
+  HQL_ASSIGN(found, config_.reload_secrets());
+  take(found);
+  return {};
+}
+
+void LiveSecrets::take(const node::RotatingSecrets& secrets) {
+  const bool raft_changed = raft_.change(secrets.raft, secrets.raft_previous);
+  const bool api_changed = api_.change(secrets.api, secrets.api_previous);
+  if (!raft_changed && !api_changed) return;
+  publish();
+  if (raft_changed) hooks_.raft_changed(raft_);
+  config_.secret_raft = raft_.current();
+  config_.secret_api = api_.current();
+  record_protection(config_);
+  if (raft_changed) hooks_.tell("secret_raft", secret_news("secret_raft", raft_));
+  if (api_changed) hooks_.tell("secret_api", secret_news("secret_api", api_));
+}
+
+}  // namespace server

@@ -1,0 +1,72 @@
+// LiveSecrets: the values of secret_raft and secret_api that a running node accepts (docs/operations/security.md, "Rotate a secret").
+// It reloads them from their files. Caller: server/owned_node.cc. After watch() everything happens on the maintenance lane, unless it says otherwise.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/lane.h"
+#include "base/mutex.h"
+#include "base/result.h"
+#include "node/config/config.h"
+#include "server/http/auth/login.h"
+
+namespace server {
+
+// One secret over its changes.
+class AcceptedSecret {
+ public:
+  AcceptedSecret(std::string current, std::string previous);
+  // Without `previous`, a replaced value stays accepted until the restart: nothing tells whether the others have the new one yet.
+  // A secret neither appears nor vanishes without a restart. Returns whether others() or current() have changed.
+  bool change(const std::string& current, const std::string& previous);
+  [[nodiscard]] const std::string& current() const { return current_; }
+  [[nodiscard]] const std::string& previous() const { return previous_; }
+  [[nodiscard]] std::vector<std::string> others() const;
+
+ private:
+  std::string current_;
+  std::string previous_;
+  std::vector<std::string> replaced_;  // the oldest first
+};
+
+class LiveSecrets {
+ public:
+  struct Hooks {
+    std::function<void(const AcceptedSecret&)> raft_changed;
+    std::function<void(const std::string& key, const std::string& text)>
+        tell;  // for people; `key` is empty for trouble
+  };
+  explicit LiveSecrets(node::Config config);
+
+  [[nodiscard]] const AcceptedSecret& raft() const { return raft_; }
+  [[nodiscard]] const AcceptedSecret& api() const { return api_; }
+  [[nodiscard]] std::shared_ptr<const http::LoginSecrets> login() const;  // any thread
+
+  // `lane` must end before this object does.
+  void watch(base::Lane& lane, Hooks hooks);
+  // Takes what the files have now.
+  base::Status reload();
+
+ private:
+  void look_later();
+  void look();
+  void take(const node::RotatingSecrets& secrets);
+  void publish();
+
+  node::Config config_;
+  AcceptedSecret raft_;
+  AcceptedSecret api_;
+  base::Lane* lane_ = nullptr;
+  Hooks hooks_;
+  std::optional<node::RotatingSecrets> seen_;  // at the last look
+  std::string seen_trouble_;
+  std::string told_trouble_;
+  mutable base::Mutex mutex_;
+  std::shared_ptr<const http::LoginSecrets> login_ GUARDED_BY(mutex_);  // shared with the HTTP server
+};
+
+}  // namespace server
