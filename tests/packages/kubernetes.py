@@ -20,6 +20,7 @@ SECRETS = ["--set", "secretRaft=0123456789abcdef", "--set", "secretApi=012345678
 MORE = ["--set", "replicas=5", "--set", "existingSecret=mine", "--set", "storage.className=fast", "--set", "config.HQL_BACKUP_CRON=0 30 2 * * *",
         "--set", "secretMounts.tls=mine-tls", "--set", "config.HQL_TLS_AUTO_CERTIFICATES=true",
         "--set", "serviceAccount.create=true,serviceAccount.annotations.seconds=86400,service.sessionAffinity=ClientIP"]
+APP = ["--set", "app.image=site,app.command={serve},app.db=/tmp/a.db,app.port=8000,app.init=migrate,app.env.A=1"]
 
 
 def run(*words, text=None, check=True):
@@ -64,7 +65,8 @@ def chart(workspace):
     kubectl = api_server(workspace)
     run(*kubectl, "create", "namespace", "careful")
     run(*kubectl, "label", "namespace", "careful", "pod-security.kubernetes.io/enforce=restricted", "pod-security.kubernetes.io/warn=restricted")
-    for name, values in (("small", SECRETS), ("large", MORE)):
+    for name, values in (("small", SECRETS), ("large", MORE), ("site", [*SECRETS, *APP, "--set", "secretApiPrevious=fedcba9876543210"]),
+                         ("single", [*MORE, *APP, "--set", "app.singleton=true"])):
         manifests = run("helm", "template", name, CHART, *values).stdout
         kinds = re.findall(r"^kind: (\w+)", manifests, re.M)
         done = run(*kubectl, "-n", "careful", "apply", "--dry-run=server", "--validate=strict", "-f", "-", text=manifests)
@@ -88,6 +90,7 @@ def upgrades(workspace):
     for values, refused in (("secretRaft=second-0123456789abcdef", "secretRaft"), ("replicas=3", None), ("secretRaft=second-0123456789abcdef", None),
                             ("existingSecret=third", 'existingSecret "third"'), ("existingSecret=second", None),
                             ("config.HQL_SECRET_RAFT=third-0123456789abcdef", "config.HQL_SECRET_RAFT"),
+                            ("config.HQL_SECRET_RAFT=third-0123456789abcdef,config.HQL_SECRET_RAFT_PREVIOUS=second-0123456789abcdef", None),
                             ("existingSecret=third,restartOnSecretChange=false", None)):
         done = run(*helm, "upgrade", "db", CHART, "--reuse-values", "--set", values, check=refused is None)
         assert refused is None or f"{refused}: the running pods would not see" in done.stderr, (values, done.stderr)

@@ -12,7 +12,7 @@ from sandbox import CHECKOUT, USER, isolated, run
 
 # isort: split
 import yaml
-from harness import BIN, prepared, scenes
+from harness import BIN, PATIENCE, prepared, scenes
 
 FIRST_CHART = Path(__file__).resolve().parent / "first_chart"  # as it was before it could start on a volume of root
 PAGE = (CHECKOUT / "docs/operations/kubernetes.md").read_text()
@@ -79,7 +79,18 @@ def causes_of_a_rollout(_):
     assert render(SECRETS + irsa) == render(SECRETS + irsa)
     assert template(irsa) != template(irsa.replace("role/db-backups", "role/other"))
     assert template("restartOnSecretChange: null") == template("") != template(api)
-    assert template(by_hand) == template(by_hand + api) and "lifecycle" not in container(by_hand)
+    assert template("") == template("secretRaft: new-0123456789abcdef") != template("secretRaftPrevious: old-0123456789abcdef")
+    assert template(by_hand) == template(by_hand + api) and "lifecycle" not in container("")
+
+
+def reloaded_secrets(_):
+    """A file would win over the variable that `config` sets."""
+    def files(values):
+        (volume,) = (each for each in template(values)["spec"]["volumes"] if each["name"] == "environment")
+        return {item["path"] for item in volume["secret"]["items"]}
+    assert files("") - files("config: {HQL_SECRET_RAFT: own-0123456789abcdef}") == {"HQL_SECRET_RAFT"} and len(files("")) == 4
+    done = run(helm(), "template", "db", CHART, "--set", "existingSecret=mine,secretApiPrevious=old", check=False)
+    assert done.returncode != 0 and "add the key HQL_SECRET_API_PREVIOUS" in done.stderr, done.stderr
 
 
 def schemes_of_probes(_):
@@ -170,40 +181,56 @@ def files_from_secrets(workspace):
             strict.verify_flags |= ssl.VERIFY_X509_STRICT
             strict.wrap_socket(socket.create_connection((pod.ip, 8200)), server_hostname="db-api.default.svc").close()
             release.machine.secrets["db-more"]["secrets.toml"] = 'secret_raft = "new-0123456789abcdef"'
-            release.rotate(0, 1, 2).roll_out()
+            for each in release.pods.values():
+                each.deliver_secrets()
+            release.restart(2)  # it knows only the new secret
 
 
-def wait_for_refusal(release, ordinal):
-    release.wait(lambda: ordinal in release.pods and "`secret_raft` of the nodes" in release.pods[ordinal].tail(), "the refusal of the new pod")
+def accepted(pod, *secrets):
+    return [pod.request("HTTP", 8200, "/status", PATIENCE, headers={"Authorization": f"Bearer {secret}"})[0] == 200 for secret in secrets]
+
+
+def deliver_one_by_one(release, writes, has_reloaded=lambda _: True):
+    """No write fails meanwhile, and no pod is replaced."""
+    first = len(writes.acknowledged)
+    for pod in release.pods.values():
+        pod.deliver_secrets()
+        release.wait(lambda pod=pod: has_reloaded(pod), f"the reload of {pod.name}")
+        writes.go_on(50)
+    numbers = writes.acknowledged[first:]
+    assert numbers == list(range(numbers[0], numbers[-1] + 1)) and "delete" not in dict(release.history), (numbers, release.history)
 
 
 def changed_secret_value(workspace):
-    """The first new pod is refused until the kubelets of the others deliver the Secret."""
+    old_api, new_api = "api-0123456789abcdef", "new-api-0123456789abcdef"
     with Release(workspace) as release, Writes(release.apply("").roll_out()) as writes:
-        wait_for_refusal(release.apply("secretRaft: new-0123456789abcdef"), 2)
-        writes.go_on()
-        release.rotate(0, 1).roll_out()
-        assert [pod.environment["HQL_SECRET_RAFT"] for pod in release.pods.values()] == ["new-0123456789abcdef"] * 3
+        deliver_one_by_one(release.apply("secretRaft: second-0123456789abcdef"), writes)
+        release.restart(2)  # it knows only the new secret
+        assert release.pods[2].environment["HQL_SECRET_RAFT"] == "second-0123456789abcdef"
+        release.restart(1).restart(0)
+        # With the previous values, the rollout does not wait for the kubelets.
+        values = f"secretRaft: third-0123456789abcdef\nsecretApi: {new_api}\n"
+        release.apply(f"{values}secretRaftPrevious: second-0123456789abcdef\nsecretApiPrevious: {old_api}").roll_out()
+        assert [accepted(pod, old_api, new_api) for pod in release.pods.values()] == [[True, True]] * 3
+        release.apply(values).roll_out()
+        assert [accepted(pod, old_api, new_api) for pod in release.pods.values()] == [[False, True]] * 3
 
 
 def edited_existing_secret(workspace):
-    """Helm takes no part. A Secret that no node could start with stops none. A final line feed is a change."""
-    old = "old-0123456789abcdef"
+    """Helm takes no part. A secret that no node could start with stops none."""
+    old, new = "old-0123456789abcdef", "new-'$(0123)'-456789abcdef"
     with Release(workspace) as release:
         secret = release.machine.secrets["mine"] = {"HQL_SECRET_RAFT": old, "HQL_SECRET_API": old, "HQL_NODES": "overridden", "HQL_a.b": ""}
         with Writes(release.apply("existingSecret: mine").roll_out()) as writes:
-            for ordinal, mistake, key in ((0, {"HQL_SECRET_RAFT": "short"}, "secret_raft"),
-                                          (1, {"HQL_SECRET_RAFT": old + "\n", "HQL_SECRET_API": "short"}, "secret_api")):
-                secret |= mistake
-                pod = release.pods[ordinal]
-                pod.deliver_secrets()
-                release.wait(lambda pod=pod, key=key: re.search(f"keeps the old one.*{key}.*too weak", pod.tail(), re.I | re.S), "the warning")
-            secret |= {"HQL_SECRET_RAFT": "new '$(0123)' \"456789abcdef", "HQL_SECRET_API": old}
-            release.pods[2].delete()
-            wait_for_refusal(release, 2)
-            release.rotate(0)
-            writes.go_on()
-            release.rotate(1).roll_out()
+            secret["HQL_SECRET_API"] = "short"
+            pod = release.pods[0]
+            pod.deliver_secrets()
+            release.wait(lambda: re.search("secret_api.*too weak", pod.tail(), re.I), "the warning")
+            assert accepted(pod, old, "short") == [True, False]
+            secret |= {"HQL_SECRET_RAFT": new + "-raft", "HQL_SECRET_API": new}
+            deliver_one_by_one(release, writes, lambda each: accepted(each, old, new) == [True, True])
+            release.restart(2).restart(1).restart(0)
+            assert [accepted(each, old, new) for each in release.pods.values()] == [[False, True]] * 3
 
 
 def image_and_compose(_):
@@ -215,6 +242,6 @@ def image_and_compose(_):
     assert len(listens) == 2 and [service["environment"].items() >= listens.items() for service in services.values()] == [True] * 3
 
 
-SCENES = scenes(*prepared(helm, values_as_written, account_and_affinity, causes_of_a_rollout, schemes_of_probes, image_and_compose,
+SCENES = scenes(*prepared(helm, values_as_written, account_and_affinity, causes_of_a_rollout, reloaded_secrets, schemes_of_probes, image_and_compose,
                 *isolated(fresh_volumes, host_path_without_ipv6, volume_of_the_first_chart, tls_over_ipv6, files_from_secrets, changed_secret_value,
                 edited_existing_secret)), outside=True)

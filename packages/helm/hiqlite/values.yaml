@@ -9,7 +9,10 @@ image:
 existingSecret: ""
 secretRaft: ""
 secretApi: ""
-# Nodes with different Raft secrets refuse each other, so all of them restart when it changes. This needs a shell in the image.
+# The old values, which nodes also accept while you change a secret.
+secretRaftPrevious: ""
+secretApiPrevious: ""
+# A change of secretApi or of a previous secret starts a rolling update, which ends the old value. Nodes take new values without a restart.
 restartOnSecretChange: true
 serviceAccount:
   create: false
@@ -38,3 +41,12 @@ resources:
 imagePullSecrets: []
 nodeSelector: {}
 tolerations: []
+# Your application, beside the node in each pod. It needs Kubernetes 1.30. docs/operations/kubernetes.md lists all keys.
+app: {}
+#  image: registry.example.org/site:1.4
+#  command: [gunicorn, --bind, ":8000", site.wsgi]
+#  db: /tmp/site.db
+#  port: 8000
+#  init: python manage.py migrate
+#  singleton: false
+#  env: {DATABASE_PATH: /tmp/site.db}

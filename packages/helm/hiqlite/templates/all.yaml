@@ -1,5 +1,5 @@
 {{- $name := .Release.Name }}
-{{- $known := list "replicas" "image" "imagePullSecrets" "existingSecret" "secretRaft" "secretApi" "restartOnSecretChange" "serviceAccount" "service" "config" "secretMounts" "probeScheme" "storage" "resources" "nodeSelector" "tolerations" }}
+{{- $known := list "replicas" "image" "imagePullSecrets" "existingSecret" "secretRaft" "secretApi" "secretRaftPrevious" "secretApiPrevious" "restartOnSecretChange" "serviceAccount" "service" "config" "secretMounts" "probeScheme" "storage" "resources" "nodeSelector" "tolerations" "app" }}
 {{- include "hiqlite.known" (list "" (omit .Values "global" "enabled") $known) }}
 {{- include "hiqlite.known" (list "image." .Values.image (list "repository" "tag" "pullPolicy")) }}
 {{- include "hiqlite.known" (list "storage." .Values.storage (list "size" "className")) }}
@@ -32,7 +32,7 @@
 {{- $host := printf "%s-%d.%s" $name $i $name }}
 {{- $nodes = append $nodes (printf "%d %s:8100 %s:8200" (add $i 1) $host $host) }}
 {{- end }}
-{{- $env := dict "HQL_NODE_ID_FROM" "k8s" "HQL_NODES" (join "," $nodes) "HQL_LISTEN_ADDR_RAFT" "[::]:8100" "HQL_LISTEN_ADDR_API" "[::]:8200" }}
+{{- $env := dict "HQL_NODE_ID_FROM" "k8s" "HQL_NODES" (join "," $nodes) "HQL_LISTEN_ADDR_RAFT" "[::]:8100" "HQL_LISTEN_ADDR_API" "[::]:8200" "HQL_SECRETS_DIR" "/etc/hiqlite-environment" }}
 {{- range $key, $value := .Values.config }}
 {{- if and (eq $key (lower $key)) (not (hasSuffix "_proxy" $key)) }}
 {{- fail (printf "config.%s: expected the name of a variable, such as HQL_%s" $key (upper $key)) }}
@@ -47,7 +47,28 @@
 {{- if and $restarts (gt (atoi $replicas) 1) }}
 {{- include "hiqlite.checkRotation" (list . $secret $env) }}
 {{- end }}
-{{- $watches := and $restarts (not (hasKey $env "HQL_SECRET_RAFT")) }}
+{{- /* A node reloads these files. A file wins over its variable, so one that `config` overrides is not mounted. */}}
+{{- $reloaded := list }}
+{{- range list "HQL_SECRET_RAFT" "HQL_SECRET_API" "HQL_SECRET_RAFT_PREVIOUS" "HQL_SECRET_API_PREVIOUS" }}
+{{- if not (hasKey $env .) }}
+{{- $reloaded = append $reloaded (dict "key" . "path" .) }}
+{{- end }}
+{{- end }}
+{{- $previous := dict }}
+{{- range $key, $variable := dict "secretRaftPrevious" "HQL_SECRET_RAFT_PREVIOUS" "secretApiPrevious" "HQL_SECRET_API_PREVIOUS" }}
+{{- with include "hiqlite.text" (list $key (get $.Values $key)) }}
+{{- if $.Values.existingSecret }}
+{{- fail (printf "%s: the chart does not write to an existingSecret; add the key %s to that Secret" $key $variable) }}
+{{- end }}
+{{- $_ := set $previous $variable . }}
+{{- end }}
+{{- end }}
+{{- $image := printf "%s:%s" .Values.image.repository (include "hiqlite.text" (list "image.tag" .Values.image.tag) | default .Chart.AppVersion) }}
+{{- $app := dict }}
+{{- if .Values.app }}
+{{- $app = dict "root" . "replicas" (atoi $replicas) "nodeImage" $image "dataDir" (get $env "HQL_DATA_DIR" | default "/data") }}
+{{- include "hiqlite.app.read" $app }}
+{{- end }}
 {{- /* What a pod takes from other objects when it is created. A change starts a rolling update. */}}
 {{- $readOnce := list ($account.annotations | default dict) }}
 {{- if $createsAccount }}
@@ -66,7 +87,8 @@ metadata:
 {{- end }}
 {{- if not .Values.existingSecret }}
 {{- if $restarts }}
-{{- $readOnce = concat $readOnce (list .Values.secretRaft .Values.secretApi) }}
+{{- /* Not secretRaft: a restarted pod knows only the new value, which the kubelets of the others may not have delivered yet. */}}
+{{- $readOnce = concat $readOnce (list .Values.secretApi $previous) }}
 {{- end }}
 apiVersion: v1
 kind: Secret
@@ -76,7 +98,19 @@ metadata:
 stringData:
   HQL_SECRET_RAFT: {{ include "hiqlite.text" (list "secretRaft" .Values.secretRaft) | required "secretRaft: 16 random characters or more, or name an existingSecret" | quote }}
   HQL_SECRET_API: {{ include "hiqlite.text" (list "secretApi" .Values.secretApi) | required "secretApi: 16 random characters or more, or name an existingSecret" | quote }}
+{{- with $previous }}
+data:  # a key that is removed from stringData would stay in the Secret
+  {{- range $variable, $value := . }}
+  {{ $variable }}: {{ b64enc $value | quote }}
+  {{- end }}
+{{- end }}
 ---
+{{- end }}
+{{- if $app.port }}
+{{- include "hiqlite.app.objects" $app }}
+{{- end }}
+{{- if $app.balances }}
+{{- $readOnce = append $readOnce (include "hiqlite.app.haproxy" $app) }}
 {{- end }}
 # The nodes find each other by name before they are ready: that is how they become ready.
 apiVersion: v1
@@ -137,11 +171,11 @@ spec:
       serviceAccountName: {{ quote . }}
       serviceAccount: {{ quote . }}  # the API server fills in this alias, and would restore a removed name from it
       {{- end }}
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: {{ $app.terminationGracePeriodSeconds | default 60 }}
       enableServiceLinks: false  # a service named hql would add HQL_PORT and others, and the node would warn of them
       securityContext:
         runAsNonRoot: true
-        runAsUser: 999
+        runAsUser: {{ $app.runAsUser | default 999 }}
         runAsGroup: 999
         fsGroup: 999
         fsGroupChangePolicy: OnRootMismatch  # else the kubelet visits every file at every start
@@ -160,8 +194,16 @@ spec:
                 labelSelector:
                   matchLabels: {app: {{ $name }}}
       containers:
+        {{- if $app }}
+        {{- include "hiqlite.app.container" $app | nindent 8 }}
+      initContainers:
+        {{- include "hiqlite.app.helpers" $app | nindent 8 }}
+        {{- end }}
         - name: hiqlite
-          image: "{{ .Values.image.repository }}:{{ include "hiqlite.text" (list "image.tag" .Values.image.tag) | default .Chart.AppVersion }}"
+          {{- if $app }}
+          restartPolicy: Always  # a sidecar: it starts before the application, and stops after it
+          {{- end }}
+          image: {{ quote $image }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           env:
             {{- range $key, $value := $env }}
@@ -172,18 +214,6 @@ spec:
           ports:
             - {name: raft, containerPort: 8100}
             - {name: api, containerPort: 8200}
-          {{- if $watches }}
-          lifecycle:
-            postStart:
-              exec:
-                command:
-                  - sh
-                  - -c
-                  - | {{- .Files.Get "watch-secret.sh" | trim | nindent 20 }}
-                  - watch-secret
-                  - /etc/hiqlite-environment
-                  - {{ keys $env | sortAlpha | join " " | quote }}
-          {{- end }}
           startupProbe:
             httpGet: {path: /ping, port: api, scheme: {{ $scheme }}}
             timeoutSeconds: 5
@@ -203,7 +233,7 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tmp, mountPath: /tmp}
-            {{- if $watches }}
+            {{- if $reloaded }}
             - {name: environment, mountPath: /etc/hiqlite-environment, readOnly: true}
             {{- end }}
             {{- range $folder, $_ := .Values.secretMounts }}
@@ -212,9 +242,12 @@ spec:
       volumes:
         - name: tmp
           emptyDir: {}
-        {{- if $watches }}
+        {{- with $reloaded }}
         - name: environment
-          secret: {secretName: {{ $secret | quote }}, defaultMode: 288}
+          secret: {secretName: {{ $secret | quote }}, defaultMode: 288, optional: true, items: {{ toJson . }}}
+        {{- end }}
+        {{- if $app }}
+        {{- include "hiqlite.app.volumes" $app | nindent 8 }}
         {{- end }}
         {{- range $folder, $source := .Values.secretMounts }}
         - name: secret-{{ $folder }}
