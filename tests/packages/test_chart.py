@@ -111,7 +111,8 @@ def fresh_volumes(workspace):
         pod.exec("hiqlite", "shell", "hiqlite.db", "CREATE TABLE by_shell AS SELECT 7")
         pod.exec("hiqlite", "backup")
         checked = pod.exec("hiqlite", "check-config")
-        assert re.search(r"^log_keep +environment +1073741824$", checked.stdout, re.M) and not checked.stderr, checked
+        assert re.search(r"^log_keep +environment +1073741824$", checked.stdout, re.M), checked
+        assert re.fullmatch("warning: .* unencrypted .*\n", checked.stderr), checked
         del release.spec["template"]["spec"]["securityContext"]["fsGroupChangePolicy"]
         release.spec["template"]["spec"] = release.spec["template"]["spec"] | {"restarted": True}
         release.roll_out()
@@ -228,7 +229,10 @@ def edited_existing_secret(workspace):
             release.wait(lambda: re.search("secret_api.*too weak", pod.tail(), re.I), "the warning")
             assert accepted(pod, old, "short") == [True, False]
             secret |= {"HQL_SECRET_RAFT": new + "-raft", "HQL_SECRET_API": new}
-            deliver_one_by_one(release, writes, lambda each: accepted(each, old, new) == [True, True])
+            # From inside the pod, because wrong passwords throttle their address.
+            probe = ["curl", "-sf", "-H", f"Authorization: Bearer {new}", "127.0.0.1:8200/status"]
+            deliver_one_by_one(release, writes, lambda each: each.exec(*probe, check=False).returncode == 0)
+            assert [accepted(each, old, new) for each in release.pods.values()] == [[True, True]] * 3
             release.restart(2).restart(1).restart(0)
             assert [accepted(each, old, new) for each in release.pods.values()] == [[False, True]] * 3
 
