@@ -69,7 +69,9 @@ class Launch {
         supervisor_(parsed, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
 
   Ending run() {
+    if (!succeeds(supervisor_.ready_check().start(parsed_, data_dir_))) return *supervisor_.ending();
     if (!prepare_paths()) return *supervisor_.ending();
+    if (parsed_.has("init")) supervisor_.ready_check().reach(ReadyCheck::Stage::kInit);
     if (parsed_.has("init")) {
       const Ending ended = run_exclusive(kInitLock, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
       if (const int number = supervisor_.stop_signal(); number != 0) return {128 + number, number};
@@ -87,12 +89,14 @@ class Launch {
   // A failed stop of the launcher's own node is no clean end, however the program has ended.
   Ending run_and_stop() {
     const Ending ended = run();
+    supervisor_.ready_check().reach(ReadyCheck::Stage::kStopping);
     marks_.clear();
     return supervisor_.stop_node() || (ended.code != 0 && supervisor_.stop_signal() == 0) ? ended : Ending{kFailed};
   }
 
  private:
   Ending run_program() {
+    supervisor_.ready_check().reach(ReadyCheck::Stage::kProgram);
     const std::string name = parsed_.get("singleton");
     if (!name.empty())
       return run_exclusive(
@@ -291,7 +295,7 @@ std::string wrong_usage(const Parsed& parsed) {
   if (parsed.has("lease-ms") && !parsed.has("singleton") && !parsed.has("init") && !parsed.has("import"))
     return "--lease-ms is for --singleton, --init and --import";
   static_cast<void>(parsed.number("lease-ms", 0, kLeaseMsMin, kLeaseMsMax));  // exits if it is wrong
-  return {};
+  return ReadyCheck::wrong_usage(parsed);
 }
 
 // So that a supervisor sees a clean stop. The first process of a container cannot end by a signal, and nobody wants its core dump.

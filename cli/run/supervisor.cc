@@ -92,6 +92,7 @@ void Supervisor::take_signals() {
     if (number == SIGCHLD || number == SIGPIPE) continue;
     const bool stops = number == SIGTERM || number == SIGINT || number == SIGQUIT;
     if (stops) stop_signal_ = number;
+    if (stops) ready_check_.reach(ReadyCheck::Stage::kStopping);
     // The terminal signals a whole process group, and a shell waits for its child to end by that. An exclusive process has its own group.
     const bool of_terminal = info.ssi_code == SI_KERNEL && number != SIGHUP;
     const Child* const child = running_.empty() ? nullptr : running_.front();
@@ -205,10 +206,13 @@ void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
     return lock != nullptr ? lock->time_left() - lock->timer().margins().kill / 2 : kTick;
   };
   while (child.pid != 0 && !ending_ && time_left() > 0) {
+    const bool is_usable = lock == nullptr || lock->is_held();
+    if (is_program) ready_check_.set_process(is_usable ? ReadyCheck::Process::kRuns : ReadyCheck::Process::kAbsent);
     if (is_program) distant_reads_.tick(*asker_);
     turn(std::clamp<base::Micros>(time_left(), 0, kTick), is_program ? notes_.fd() : -1);
     if (is_program && !ending_) serve_program(base::now() - kTemplateRest);
   }
+  if (is_program) ready_check_.set_process(ReadyCheck::Process::kAbsent);
   if (child.ending) return;
   if (running_.size() > 1 && !ending_)
     fail(base::make_error(base::Code::kNoQuorum, "no quorum confirms the lock of the import"));

@@ -19,6 +19,7 @@
 #include "cli/run/node_keeper.h"
 #include "cli/run/path_guard.h"
 #include "cli/run/program_notes.h"
+#include "cli/run/ready_check.h"
 
 namespace cli {
 
@@ -52,6 +53,7 @@ class Supervisor {
   bool take_empty_backup() { return guard_.take_empty_backup(); }  // see PathGuard
   bool stop_node() { return node_.stop(); }                        // see NodeKeeper
   [[nodiscard]] std::string notes_address() const { return notes_.address(); }
+  ReadyCheck& ready_check() { return ready_check_; }
 
  private:
   using Answer = base::Future<base::Result<DatabaseListing>>;
@@ -83,6 +85,7 @@ class Supervisor {
   PathGuard guard_;
   ProgramNotes notes_;
   DistantReads distant_reads_;
+  ReadyCheck ready_check_;
   bool guards_ = false;
   base::Incarnation empty_node_;  // it has none of the program's databases yet; {}: it has
   bool holds_program_ = false;    // it waits in an open, so a signal must end the launcher's own waits

@@ -53,8 +53,8 @@ class BareSystem:
         commands = {}
         for step, rest in steps:
             if step == "COPY":
-                pattern, place = rest.split()
-                for path in glob.glob(os.path.join(context, pattern)):
+                *patterns, place = rest.split()
+                for path in (path for pattern in patterns for path in glob.glob(os.path.join(context, pattern))):
                     shutil.copy(path, self.root + place)
             elif step == "RUN":
                 self.run(rest, "/", network=True)

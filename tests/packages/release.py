@@ -50,8 +50,9 @@ class Release:
 
     def __exit__(self, *_):
         for pod in self.pods.values():
-            pod.process.kill()
-            pod.process.wait()
+            for process in filter(None, (container.process for container in pod.containers.values())):
+                process.kill()
+                process.wait()
         self.machine.close()
 
     def apply(self, values, chart=CHART):
@@ -59,6 +60,7 @@ class Release:
         objects = render(SECRETS + values, chart=chart)
         for secret in of_kind(objects, "Secret"):
             self.machine.add_secret(secret)
+        self.machine.config_maps = {each["metadata"]["name"]: each["data"] for each in of_kind(objects, "ConfigMap")}
         (stateful_set,) = of_kind(objects, "StatefulSet")
         self.spec = stateful_set["spec"]
         (self.service,) = (each for each in of_kind(objects, "Service") if each["metadata"]["name"] == self.spec["serviceName"])
@@ -115,15 +117,6 @@ class Release:
         for ordinal in ordinals:
             self._delete(ordinal)
         return self.roll_out()
-
-    def rotate(self, *ordinals):
-        """Their kubelets deliver the changed Secrets, and the containers restart. A rolling update may replace a pod before that."""
-        pods = [self.pods[ordinal] for ordinal in ordinals]
-        for pod in pods:
-            pod.expects_restart = True
-            pod.deliver_secrets()
-        self.wait(lambda: not any(pod.expects_restart and pod.kill_at is None for pod in pods), "the restart of the containers")
-        return self
 
     def lose(self, *ordinals):
         """Their machines fail, until the ordinals are taken out of `down`."""
