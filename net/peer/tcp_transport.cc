@@ -465,6 +465,8 @@ void TcpTransport::Impl::on_broken(Connection& connection, const ConnectionError
   if (const auto at = greeter_of(connection); at != greeting_.end()) {
     const bool stranger = at->stranger || connection.is_call();
     greeting_.erase(at);
+    if (connection.is_call() && error.refusal == Refusal::kSecret && options_.on_wrong_call)
+      options_.on_wrong_call(connection.session(), connection.remote());
     // A connection that only came and went is not worth a report. One that said something wrong is.
     if (error.error.code == base::Code::kIo) return;
     if (stranger) return tell_of_strangers(connection.remote() + ": " + error.error.message);

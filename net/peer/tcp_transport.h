@@ -54,6 +54,8 @@ struct TransportOptions {
   // Empty: this node listens on, and dials, loopback addresses only.
   std::string secret_raft;
   std::vector<std::string> other_secrets;  // accepted too, during a rotation; fewer than kSecretsMax
+  // On the loop lane: the caller had no valid token, or for token 0 no secret_raft. May be empty.
+  std::function<void(std::uint64_t token, const std::string& remote)> on_wrong_call;
   CallHandler on_call;                     // empty: calls are refused
   // What both sides must have in common: the cluster id, or the hash
   // of the `nodes` list. Called on the loop lane for every handshake.

@@ -85,6 +85,7 @@ base::Status place_paths(const std::string& file, const std::string& text, node:
                          std::vector<std::string>& warnings) {
   const std::pair<const char*, std::string*> paths[] = {{"api_users_file", &config.api_users_file},
                                                         {"backup_dir", &config.backup_dir},
+ {"secrets_dir", &config.secrets_dir},
                                                         {"tls_raft_key", &config.tls_raft_key},
                                                         {"tls_raft_cert", &config.tls_raft_cert},
                                                         {"tls_api_key", &config.tls_api_key},
@@ -197,12 +198,9 @@ base::Result<node::Config> parse_text(const std::string& file, const std::string
   const bool has_files = !file.empty() || !found.saved.empty() || !config.secrets_file.empty() ||
                          !config.secrets_dir.empty() || !credentials_of(variables).empty();
   if (wanted == Secrets::kSpared || !has_files || config.rotating_secrets() == node::RotatingSecrets()) return config;
-  const auto place = [&](const char* key, const std::string& path) {
-    return absolute_of(place_path(key, path, file, config, unsaid));
-  };
+  const std::string secrets_file = place_path("secrets_file", config.secrets_file, file, config, unsaid);
   const auto places = std::make_shared<const SecretPlaces>(  // shared by the copies of the configuration
-      SecretPlaces{absolute_of(file), text, source, variables, place("secrets_file", config.secrets_file),
-                   place("secrets_dir", config.secrets_dir), absolute_of(config.data_dir)});
+      SecretPlaces{absolute_of(file), text, source, variables, absolute_of(secrets_file), absolute_of(config.secrets_dir), absolute_of(config.data_dir)});
   config.reload_secrets = [places] { return reload_secrets(*places); };
   return config;
 }

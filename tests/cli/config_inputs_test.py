@@ -72,7 +72,8 @@ def home_directory(workspace):
     write(home / "keys", "\ufeffENC_KEYS=" + KEY_1)
     Authority(str(home)).issue("node")
     paths = {"data_dir": "~/data", "backup_dir": "~", "api_users_file": "~/users.json", "tls_ca": "~/authority.pem",
-             "tls_api_cert": "~/node.pem", "tls_api_key": "~/node.key", "tls_raft_cert": "~/node.pem", "tls_raft_key": "~/node.key"}
+             "tls_api_cert": "~/node.pem", "tls_api_key": "~/node.key", "tls_raft_cert": "~/node.pem", "tls_raft_key": "~/node.key",
+             "secrets_dir": "~", "audit_log": "~/audit.log"}
     keys = paths | {"secrets_file": "~/secrets.toml"}
     assert set(keys) == {row["key"] for row in json.loads(check(node(workspace)).stdout) if row["type"] == "path"}
 

@@ -97,6 +97,50 @@ TEST(Handshake, OtherSecret_IsRefusedByTheAcceptorBeforeItProvesAnything) {
   EXPECT_TRUE(pair.acceptor.take_output().empty());
 }
 
+Failure run_to_end(Handshake& dialler, Handshake& acceptor) {
+  Failure failure = dialler.begin();
+  while (!failure && !dialler.done()) {
+    failure = give(acceptor, dialler.take_output());
+    if (!failure) failure = give(dialler, acceptor.take_output());
+  }
+  return failure;
+}
+
+TEST(Handshake, SeveralSecrets_AgreeOnOneThatBothHave) {
+  const auto with = [](std::uint64_t id, const std::string& secret, const std::vector<std::string>& others) {
+    Identity identity = node(id, secret);
+    identity.other_secrets = others;
+    return identity;
+  };
+  for (Pair pair : {Pair(with(1, "new", {"old"}), node(2, "old")), Pair(node(1, "old"), with(2, "new", {"old"})),
+                    Pair(with(1, "a", {"b", "c", "old"}), with(2, "d", {"e", "f", "old"}))}) {
+    ASSERT_FALSE(run_to_end(pair.dialler, pair.acceptor));
+    EXPECT_EQ(pair.dialler.secret(), "old");
+    EXPECT_EQ(seal_of(pair.dialler.make_send_seal()), seal_of(pair.acceptor.make_receive_seal()));
+  }
+  Pair strangers(with(1, "a", {"b"}), with(2, "c", {"d"}));
+  EXPECT_EQ(refusal_of(run_to_end(strangers.dialler, strangers.acceptor)), Refusal::kSecret);
+}
+
+TEST(Handshake, Token_ProvesOnlyItsOwnCallOverOneTlsConnection) {
+  const std::string of_token = *token_secret(kSecret, 7);
+  const auto call = [](std::uint64_t token, const std::string& secret, const std::optional<Digest>& acceptors_tls) {
+    Handshake caller = Handshake::call(1, tag(), token, {secret});
+    Handshake acceptor = Handshake::accept(node(2), tag());
+    caller.bind(tag(9));
+    if (acceptors_tls) acceptor.bind(*acceptors_tls);
+    return run_to_end(caller, acceptor);
+  };
+  EXPECT_FALSE(call(7, of_token, tag(9)));
+  EXPECT_FALSE(call(0, kSecret, tag(9)));
+  EXPECT_EQ(refusal_of(call(8, of_token, tag(9))), Refusal::kSecret);
+  EXPECT_EQ(refusal_of(call(0, of_token, tag(9))), Refusal::kSecret);
+  EXPECT_EQ(refusal_of(call(7, of_token, tag(10))), Refusal::kSecret);
+  EXPECT_EQ(refusal_of(call(7, of_token, std::nullopt)), Refusal::kEncryption);
+  Pair as_node(node(1, of_token), node(2));
+  EXPECT_EQ(refusal_of(run_to_end(as_node.dialler, as_node.acceptor)), Refusal::kSecret);
+}
+
 // A dialler that gets its own messages back, as a challenge or as a proof.
 TEST(Handshake, Reflection_IsRefused) {
   Pair pair;
