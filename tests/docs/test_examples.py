@@ -9,7 +9,7 @@ from pathlib import Path
 from manual import ROOT, Page, Ports, Terminal, take_as_written
 
 # isort: split
-from harness import read_plain, scenes, wait_until
+from harness import STEADY_ELECTION_S, read_plain, scenes, wait_until
 from harness.hiqlite_files import make_directory
 from harness.hosts import libsql_modules
 
@@ -46,7 +46,18 @@ def readme(workspace):
 
 def quickstart(workspace):
     with Terminal(workspace.path, Ports()) as terminal:
-        terminal.run(*QUICKSTART.take())
+        terminal.sh(f"export HQL_ELECTION_TIMEOUT_MS={STEADY_ELECTION_S * 1000} HQL_HEARTBEAT_MS=60")  # the follower must stay one
+
+        def rows():
+            return int(terminal.sh("kill -0 $writer; touch writer.log; wc -l < writer.log"))
+
+        terminal.run(*QUICKSTART.take("Start a cluster", "Run a program"))
+        wait_until(rows, "the first row")
+        terminal.sh('[ "$(hiqlite status -c cluster/node$leader.toml --field role)" = leader ]')
+        terminal.run(*QUICKSTART.take("Kill the leader"))
+        before = rows()
+        wait_until(lambda: rows() > before + 2, "rows after the kill")
+        terminal.run(*QUICKSTART.take("Count the rows", "Write and read", "Stop"))
         terminal.sh("for job in $(jobs -p); do wait $job; done")
         assert not list(Path(workspace.path).glob("cluster/data*/node.json")), "every node has stopped cleanly"
 
@@ -54,9 +65,9 @@ def quickstart(workspace):
 def drivers(workspace):
     with cluster(workspace) as terminal:
         terminal.run(*LANGUAGES)
-        assert terminal.run(*PROCESSES) == "3\n"
+        assert terminal.run(*PROCESSES) == "4\n"
         assert '"nodes"' in terminal.run(*REMOTE_CLIENTS)
-        assert ask(terminal, "SELECT name FROM person") == ["Ada", "Ryan", "Rasmus", "Barbara"]
+        assert ask(terminal, "SELECT name FROM person") == ["Ada", "Grace", "Ryan", "Rasmus", "Barbara"]
 
 
 def unmodified_programs(workspace):

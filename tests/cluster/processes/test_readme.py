@@ -7,7 +7,7 @@ import sys
 import tempfile
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, host_environment, scenes  # noqa: E402
+from harness import BUILD, STEADY_ELECTION_S, host_environment, scenes  # noqa: E402
 
 ROOT = os.path.abspath(os.path.join(os.path.dirname(__file__), "..", "..", ".."))
 
@@ -26,19 +26,18 @@ def demo_without_a_terminal(workspace):
             file.write(f"#!/bin/sh\n{script}\n")
         os.chmod(os.path.join(trap, name), 0o755)
     temporary = tempfile.mkdtemp(dir=workspace.path)
-    env = dict(host_environment(), PATH=trap + os.pathsep + os.environ["PATH"], TMPDIR=temporary)
+    env = dict(host_environment(), PATH=trap + os.pathsep + os.environ["PATH"], TMPDIR=temporary,
+               HQL_ELECTION_TIMEOUT_MS=str(STEADY_ELECTION_S * 1000), HQL_HEARTBEAT_MS="60")
     done = subprocess.run([os.path.join(ROOT, "scripts", "demo")], cwd=workspace.path, env=env, stdin=subprocess.DEVNULL, capture_output=True,
                           text=True, check=False)
     assert done.returncode == 0, (done.stdout[-3000:], done.stderr[-3000:])
-    steps = [int(number) for number in re.findall(r"== (\d)/7 ", done.stdout)]
-    assert steps == [1, 2, 3, 4, 5, 6, 7] and "== done (no terminal: no shell)" in done.stdout, done.stdout
-    assert re.search(r"^row: replicated \d{4}-", done.stdout, re.M), done.stdout
-    assert "this process is now node 1" in done.stdout
-    stamp = r"\|\d{4}-\d\d-\d\d \d\d:\d\d:\d\d\n"
-    both = "1\\|from node 1" + stamp + "2\\|and another" + stamp
-    assert len(re.findall(both, done.stdout)) == 4, done.stdout  # nodes 2 and 3, after the failover, the node that came back
-    assert len(re.findall(both + "3\\|after the failover" + stamp, done.stdout)) == 2, done.stdout
-    assert re.search(r"^note: no change to the program$", done.stdout, re.M), done.stdout
+    steps = re.split(r"== \d/5 ", done.stdout)[1:]
+    assert len(steps) == 5 and "== done (no terminal: no shell)" in steps[4], done.stdout
+    rows = [[int(row) for row in re.findall(r"^committed row (\d+)$", step, re.M)] for step in steps]
+    assert rows[2:4] == [[1, 2, 3, 4, 5], [6, 7, 8, 9, 10]], done.stdout
+    killed, last = re.search(r"^node (\d) leads$", steps[1], re.M)[1], max(rows[3] + rows[4])
+    assert re.search(r"^node (\d) leads now$", steps[3], re.M)[1] != killed, done.stdout
+    assert f"has committed {last} rows, and node {killed} has {last}\n" in steps[4], done.stdout
     assert os.listdir(temporary) == [], "the demo cleans up"
 
 
