@@ -9,7 +9,7 @@ import ssl
 
 import machines
 from machines import PAGES, Deployment
-from manual import take_as_written
+from manual import ROOT, take_as_written
 
 # isort: split
 from harness import read_plain, scenes, wait_until
@@ -19,6 +19,10 @@ TROUBLE, DISASTER, BACKUP = PAGES["troubleshooting"], PAGES["disaster-recovery"]
 MEMBERS, SECURITY = PAGES["membership"], PAGES["security"]
 NAMES = "SELECT name FROM person"
 CONFIRMED = {"bootstrap --force": "bootstrap --force --yes"}
+
+
+def now():
+    return datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
 
 
 def restore_after_drop_table(workspace):
@@ -31,18 +35,62 @@ def restore_after_drop_table(workspace):
         [good] = one.write("INSERT INTO person(name) VALUES ('Ada'), ('gone'); DELETE FROM person WHERE id = 2; SELECT hql_last_index()").split()
         one.write("CREATE INDEX by_name ON person(name); CREATE TRIGGER seen AFTER DELETE ON person BEGIN SELECT 1; END")
         cluster.wait_for_backup()
-        one.replacements["2026-12-01T10:00:06Z"] = datetime.datetime.now(datetime.UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+        one.replacements["2026-12-01T10:00:06Z"] = now()
         one.ask("CREATE TABLE later(x)")
         cluster.wait_for_backup()
         one.ask("DROP TABLE person")
         one.replacements["good=120 bad=450"] = f"good={good} bad={one.ask('SELECT hql_barrier()')[0]}"
         cluster.wait_for_backup()
-        one.run(*BACKUP.take("Point-in-time recovery"))
+        one.run(*BACKUP.take("Point-in-time recovery", "Undo a DROP TABLE", "Query an earlier state"))
         assert two.local(NAMES) == two.ask(NAMES, "before.db") == ["Ada"]
         assert two.local("SELECT name FROM sqlite_schema ORDER BY 1") == ["by_name", "later", "person", "seen", "sqlite_sequence"]
         assert two.ask("INSERT INTO person(name) VALUES ('Grace') RETURNING id") == ["3"]
         one.run(*BACKUP.take("Find the last good commit"))
         assert read_plain(one.folder / "before.db", "SELECT name FROM person UNION ALL SELECT count(*) FROM later") == ["Ada", "0"]
+
+
+def restore_after_delete(workspace):
+    """Afterwards a new row takes the id of a lost one, one row is updated, and one is rightly deleted."""
+    rows = "SELECT * FROM person ORDER BY id"
+    with Deployment(workspace) as cluster:
+        one, two, _ = cluster.start()
+        one.ask("INSERT INTO person(name) VALUES ('Grace'), ('left'), ('Edsger'), ('Alan')")
+        cluster.wait_for_backup()
+        one.replacements["2026-12-01T10:00:06Z"] = now()
+        one.ask("CREATE TABLE later(x)")
+        one.ask("DELETE FROM person WHERE id > 3")
+        assert one.ask("INSERT INTO person(name) VALUES ('new') RETURNING id") == ["4"]
+        cluster.wait_for_backup()
+        one.replacements["2026-12-01T10:00:08Z"] = now()
+        one.write("UPDATE person SET name = 'Hopper' WHERE id = 2; DELETE FROM person WHERE id = 3")
+        cluster.wait_for_backup()
+
+        one.run(*BACKUP.take("Point-in-time recovery"))
+        find, insert, renumber = BACKUP.take("Undo a DELETE")
+        one.run(find)
+        assert one.run(insert) == "1\n4|Edsger|new\n"
+        assert one.run(renumber).startswith("6|Edsger\n")
+        repaired = ["1|Ada", "2|Hopper", "4|new", "5|Alan", "6|Edsger"]
+        assert two.local(rows) == repaired and two.local("SELECT name FROM sqlite_schema ORDER BY 1") == ["later", "person"]
+
+        one.run(*BACKUP.take("Roll a database back"))
+        assert two.local(rows) == ["1|Ada", "2|Grace", "3|left", "4|Edsger", "5|Alan"]
+        assert read_plain(one.folder / "discarded.db", rows) == repaired
+
+
+def single_node_with_damaged_log(workspace):
+    with Deployment(workspace) as cluster:
+        one = cluster.add()
+        one.configure('nodes = ["1 10.0.0.1:8100 10.0.0.1:8200"]')
+        one.run(*PAGES["deploy"].take("3. Start"))
+        one.ask("CREATE TABLE person AS SELECT 'Ada' AS name")
+        assert one.local(NAMES) == ["Ada"]
+        one.sh("systemctl kill")
+        for segment in (one.data / "log").iterdir():
+            segment.write_bytes(b"damage" * 1000)
+        assert "HQL_CORRUPT" in one.sh("runuser -u hiqlite -- hiqlite serve 2>&1 || true")
+        one.run(*DISASTER.take("A single node with a damaged log"))
+        assert one.ask(NAMES) == ["Ada"]
 
 
 def failing_backup_and_total_loss(workspace):
@@ -231,5 +279,15 @@ def no_block_is_left_out(_):
     assert not (left := [name for page in PAGES.values() for name in page.left_out()]), left
 
 
+def every_disaster_has_commands(_):
+    """no_block_is_left_out() cannot see a runbook that is only prose, or a symptom that borrows the runbook of another."""
+    table = (ROOT / DISASTER.path).read_text().split("\n## ")[0]
+    runbooks = re.findall(r"\[([^][]+)\]\((?:([\w-]+)\.md)?#[\w-]+\) \|$", table, re.M)
+    assert len(set(runbooks)) == table.count("\n| ") - 1, runbooks
+    for title, page in runbooks:
+        assert title in {block.section for block in PAGES[page or "disaster-recovery"].blocks}, title
+
+
 SCENES = scenes(restore_after_drop_table, failing_backup_and_total_loss, membership, no_leader_and_quorum_loss, corrupt_files, database_is_locked,
+                restore_after_delete, single_node_with_damaged_log, every_disaster_has_commands,
                 rotation, disk_full, no_block_is_left_out, outside=True)
