@@ -22,6 +22,8 @@ nav:
       - docs/quickstart.md
       - docs/concepts.md
       - docs/install.md
+      - docs/before-production.md
+      - docs/faq.md
       - docs/guarantees.md
       - docs/limitations.md
       - docs/compatibility.md
@@ -29,12 +31,15 @@ nav:
       - CHANGELOG.md
   - Guides:
       - docs/guides/run.md
+      - docs/guides/grow.md
+      - docs/guides/development.md
       - docs/guides/run-gitea.md
       - docs/guides/languages.md
       - docs/guides/python.md
       - docs/guides/processes.md
       - docs/guides/remote-clients.md
       - docs/guides/transactions.md
+      - docs/guides/read-consistency.md
       - docs/guides/migrations.md
       - docs/guides/caches-locks-messages.md
       - docs/guides/kv.md
@@ -50,6 +55,7 @@ nav:
       - docs/operations/disaster-recovery.md
       - docs/operations/deploy.md
       - docs/operations/kubernetes.md
+      - docs/operations/load-balancer.md
       - docs/operations/tuning.md
       - docs/operations/membership.md
       - docs/operations/upgrade.md
@@ -57,11 +63,16 @@ nav:
       - docs/operations/s3.md
       - docs/operations/monitoring.md
       - docs/operations/security.md
+      - docs/operations/audit.md
+      - docs/operations/security-review.md
   - Reference:
       - docs/reference/config.md
       - docs/reference/environment.md
       - docs/reference/cli.md
+      - docs/reference/launcher.md
       - docs/reference/sql.md
+      - docs/reference/transactions.md
+      - docs/reference/import-export.md
       - docs/reference/http.md
       - docs/reference/status.md
       - docs/reference/metrics.md
@@ -81,6 +92,7 @@ nav:
       - docs/internals/sqlite.md
       - docs/internals/performance.md
       - docs/internals/testing.md
+      - docs/internals/test-suites.md
       - docs/internals/tested-setups.md
       - CONTRIBUTING.md
       - Security policy: SECURITY.md

@@ -1,5 +1,6 @@
 """The README, the quickstart and the guides: every code block runs as it is written."""
 import contextlib
+import dataclasses
 import hashlib
 import hmac
 import http.server
@@ -15,10 +16,10 @@ from harness.hosts import libsql_modules
 
 QUICKSTART = Page("docs/quickstart.md")
 README = Page("README.md")
-HTTP = Page("docs/reference/http.md")
+HTTP, SQL = Page("docs/reference/http.md"), Page("docs/reference/sql.md")
 # tests/cluster/processes/test_frameworks.py runs python.md, under gunicorn.
 GUIDES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "guides").glob("*.md")) if path.stem != "python"}
-SQL_GUIDES = [GUIDES[name].take() for name in ("transactions", "caches-locks-messages", "kv", "migrations")]
+SQL_GUIDES = [GUIDES[name].take() for name in ("transactions", "read-consistency", "caches-locks-messages", "kv", "migrations")]
 LANGUAGES, PROCESSES, REMOTE_CLIENTS, FROM_LIBSQL = (GUIDES[name].take() for name in ("languages", "processes", "remote-clients", "from-libsql"))
 
 
@@ -86,10 +87,42 @@ def sql_guides(workspace):
         assert ask(terminal, "SELECT * FROM t UNION ALL SELECT * FROM t2", "copy.db") == ["Ada", "Ada"]
 
 
+def retry_loop(workspace):
+    """A busy attempt leaves nothing and is repeated, up to the limit. Another error is not repeated."""
+    trial = """
+impatient = sqlite3.connect("file:app.db?vfs=hiqlite", uri=True, isolation_level=None)
+impatient.execute("PRAGMA busy_timeout = 0")
+for name, failures, sql in ("twice busy", 2, "DELETE FROM person"), ("always busy", 9, "DELETE FROM person"), ("wrong", 9, "DELETE FROM nobody"):
+    calls = []
+    def work(db):
+        calls.append(db.execute("INSERT INTO person(name) VALUES (?)", (name,)))
+        if len(calls) <= failures:
+            impatient.execute(sql)
+    try:
+        transact(db, work)
+        print(len(calls), "committed")
+    except sqlite3.OperationalError as error:
+        print(len(calls), error)
+"""
+    (loop,) = GUIDES["transactions"].take("Retry a transaction")
+    with cluster(workspace) as terminal:
+        printed = terminal.run(dataclasses.replace(loop, text=loop.text + trial))
+        assert printed == "3 committed\n5 database is locked\n1 no such table: nobody\n"
+        assert ask(terminal, "SELECT name FROM person") == ["ADA", "twice busy"]
+
+
+def sql_reference(workspace):
+    with cluster(workspace) as terminal:
+        terminal.run(*SQL.take())
+        assert ask(terminal, "SELECT name FROM person", "restored.db") == ["Ada"]
+
+
 def import_and_export(workspace):
     with cluster(workspace) as terminal:
         terminal.run(*GUIDES["import-export"].take())
-        assert ask(terminal, "SELECT * FROM product", "copy.db") == ["lamp|19.25|007", "desk|1234.5|042"]
+        for db in "copy.db", "products.db":
+            assert ask(terminal, "SELECT * FROM product", db) == ["lamp|21.5|007", "desk|1234.5|042"]
+        assert (terminal.folder / "for-excel.csv").read_bytes().startswith(b"\xef\xbb\xbfName,Price,Code\r\nlamp,21.5,")
 
 
 def change_data_capture(workspace):
@@ -150,9 +183,9 @@ def from_libsql(workspace):
 
 def no_block_is_left_out(_):
     take_as_written(globals())
-    assert not (left := [name for page in (README, QUICKSTART, HTTP, *GUIDES.values()) for name in page.left_out()]), left
+    assert not (left := [name for page in (README, QUICKSTART, HTTP, SQL, *GUIDES.values()) for name in page.left_out()]), left
 
 
 SCENES = scenes(readme, quickstart, import_and_export, from_hiqlite, from_rqlite, no_block_is_left_out,
-                slow=(sql_guides, change_data_capture, unmodified_programs),
+                slow=(sql_guides, retry_loop, sql_reference, change_data_capture, unmodified_programs),
                 outside=(drivers, from_libsql))
