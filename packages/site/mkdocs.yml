@@ -72,6 +72,8 @@ nav:
       - docs/reference/launcher.md
       - docs/reference/sql.md
       - docs/reference/transactions.md
+      - docs/reference/shared-state.md
+      - docs/reference/changes.md
       - docs/reference/import-export.md
       - docs/reference/http.md
       - docs/reference/status.md
