@@ -143,9 +143,9 @@ class Line {
     this.here = h('span', {class: 'tag'}, 'this page');
     this.dot = h('span');
     this.role = h('span');
-    this.lag = h('td', {title: 'Entries of the log that cannot be read there yet, and how old the data is that can'});
-    this.disk = h('td', {title: 'What this node takes of its disk, and what is left'});
-    this.version = h('td');
+    this.lag = h('td', {class: 'wraps', title: 'Entries of the log that cannot be read there yet, and how old the data is that can'});
+    this.disk = h('td', {class: 'wraps', title: 'What this node takes of its disk, and what is left'});
+    this.version = h('td', {class: 'wraps version'});
     this.link = h('a');
     this.peer = h('td', {class: 'mono'});
     this.lead = h('button', {class: 'small', onclick: () => hand_over(id)}, `Make ${id} leader`);
@@ -241,7 +241,7 @@ export class ClusterView {
           {class: 'scroll'},
           h(
             'table',
-            {class: 'plain'},
+            {class: 'plain members'},
             h(
               'thead',
               {},

@@ -89,7 +89,8 @@ export class TopicView {
           if (mine.last && answer.last > mine.last) this.add([gap(answer.last - mine.last)]);
           listener = answer.listener;
           mine.last = answer.last;
-          say(this.about, `${mine.last ? `Message ${count(mine.last)} was the last so far.` : 'There was no message yet.'} New ones appear at the top.`);
+          const before = mine.last ? `Message ${count(mine.last)} was the last` : 'There was no message';
+          say(this.about, `${before} before this view opened. New ones appear at the top.`);
         }
         this.show(mine, answer.messages);
       } catch (failure) {

@@ -425,6 +425,21 @@ def every_node(workspace):
     cluster.kill()
 
 
+def check_buttons_fit(page):
+    """Also with the host names of Kubernetes. One script sets them and measures, because the page writes its cells again."""
+    clipped = """const buttons = [...document.querySelectorAll('.cluster td.end button:not([hidden])')];
+        if (arguments[0])
+            for (const cell of document.querySelectorAll('.cluster td.mono')) (cell.firstElementChild || cell).textContent = arguments[0];
+        const is_clipped = (button) => button.getBoundingClientRect().right > button.closest('.scroll').getBoundingClientRect().right + 1;
+        return [buttons.length, buttons.filter(is_clipped).map((button) => button.textContent)]"""
+    for address in "", "hiqlite-0.hiqlite-headless.production.svc.cluster.local:8200":
+        for width in 1024, 1160, 1920, 1300:
+            page.ask("POST", "/window/rect", {"width": width, "height": 900})
+            wait_until(lambda width=width: page.run("return innerWidth") == width, "the new width")
+            found = wait_until(lambda address=address: (seen := page.run(clipped, address))[0] == 4 and seen, "two buttons for each follower")
+            assert found[1] == [], (width, address, found)
+
+
 def three_nodes(workspace):
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     first = cluster.leader()
@@ -443,6 +458,7 @@ def three_nodes(workspace):
         page.press(f"tr:nth-child({first.node_id}) button", ENTER)  # a warning that comes or goes moves the table
         page.click("dialog .main")
         page.wait("tr.leader th", str(first.node_id))
+        check_buttons_fit(page)
 
         own.kill()
         page.wait("#banner", f"Node {own.node_id} does not answer")
