@@ -78,3 +78,7 @@ class Manual(unittest.TestCase):
         for picture, script, *options in ("cluster.svg", "plot.py"), ("latency.svg", "overview.py", "--draw"):
             drawn = subprocess.run([ROOT / "bench" / script, *options], input=figures, capture_output=True, check=True)
             self.assertEqual(drawn.stdout, (ROOT / "docs" / "pictures" / picture).read_bytes())
+
+    def test_Layers_ShowTheFolders(self):
+        drawn = subprocess.run([ROOT / "tests/docs/draw_layers.py"], capture_output=True, check=True).stdout
+        self.assertTrue(drawn == (ROOT / "docs/pictures/layers.svg").read_bytes(), "run tests/docs/draw_layers.py > docs/pictures/layers.svg")
