@@ -15,7 +15,7 @@ constexpr Values kFiles = {.kind = Values::Kind::kFiles};
 constexpr Values kDatabases = {.kind = Values::Kind::kDatabases};
 
 const Option kConfig = {"--config", "-c", "FILE",
-                        "configuration (TOML); default: $HQL_CONFIG, ./hiqlite.toml, else one embedded node", kFiles};
+                        "configuration (TOML); default: $HQL_CONFIG, ./hiqlite.toml, else a single node", kFiles};
 const Option kDataDir = {"--data-dir", nullptr, "DIR", "overrides data_dir of the configuration", kFiles};
 const Option kDatabase = {"--db", nullptr, "NAME", "database; default: filename_db", kDatabases};
 const Option kMappedPath = {"--db", nullptr, "PATH[=NAME]",

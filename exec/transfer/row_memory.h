@@ -1,4 +1,4 @@
-// How much memory one row or statement of an import may take (import-export.md, "Large files"). Any thread.
+// How much memory one row or statement of an import may take (reference/import-export.md, "Large files"). Any thread.
 #pragma once
 
 #include <cstddef>

@@ -134,7 +134,7 @@ const ConfigKey kKeys[] = {
      },
      [](const Config& c) { return std::to_string(c.node_id.value); }},
     {"nodes", "list",
-     "All nodes of the first start, the same on each: [\"id raft_host:port api_host:port\", ...]. Empty: one embedded "
+     "All nodes of the first start, the same on each: [\"id raft_host:port api_host:port\", ...]. Empty: a single "
      "node.",
      [](const Context& at, const Raw& raw, Config& c) -> Status {
        HQL_ASSIGN(nodes, node_list(at, raw));

@@ -28,7 +28,7 @@ func extension() string {
 }
 
 // Start makes this process a node and returns its number. config is the path of a TOML file, or JSON text with its keys; "" means $HQL_CONFIG,
-// ./hiqlite.toml, else one embedded node.
+// ./hiqlite.toml, else a single node.
 func Start(config string) (int, error) {
 	mutex.Lock()
 	defer mutex.Unlock()

@@ -41,7 +41,7 @@ function completeWrites(prototype) {
 
 /**
  * Makes this process a node. `boot` is any open connection of your driver that may load extensions. `config` is the path of a TOML file or an
- * object of its keys; without it: $HQL_CONFIG, ./hiqlite.toml, else one embedded node. `plain` names the databases that are replicated although the
+ * object of its keys; without it: $HQL_CONFIG, ./hiqlite.toml, else a single node. `plain` names the databases that are replicated although the
  * driver takes no URI (better-sqlite3). Returns the number of the node.
  */
 function start(boot, config, plain = []) {

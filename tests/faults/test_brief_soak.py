@@ -1,4 +1,4 @@
-"""With default settings a brief fault costs time, and nothing else (docs/internals/testing.md, "Brief faults").
+"""With default settings a brief fault costs time, and nothing else (docs/internals/test-suites.md, "Brief faults").
 
     [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_FAULTS_KINDS="reset deaf_leader"] scripts/pytest -s -m soak tests/faults/test_brief_soak.py
 

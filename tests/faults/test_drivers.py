@@ -1,4 +1,4 @@
-"""The fault test with real drivers in their usual idioms (docs/internals/testing.md, "Drivers under faults").
+"""The fault test with real drivers in their usual idioms (docs/internals/test-suites.md, "Drivers under faults").
 
     [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] scripts/pytest -s tests/faults/test_drivers.py
 

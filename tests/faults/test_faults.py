@@ -1,4 +1,4 @@
-"""The fault test: real processes with default settings, all workloads at once, under faults (docs/internals/testing.md, "The fault test").
+"""The fault test: real processes with default settings, all workloads at once, under faults (docs/internals/test-suites.md, "The fault test").
 
     [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_PIPELINE=MODE] scripts/pytest -s tests/faults/test_faults.py
 

@@ -1,4 +1,4 @@
-# Fuzzers: libFuzzer with the address and undefined-behaviour sanitizers (clang). docs/internals/testing.md, "Fuzzers".
+# Fuzzers: libFuzzer with the address and undefined-behaviour sanitizers (clang). docs/internals/test-suites.md, "Fuzzers".
 # They link the product's libraries. The preset `dev` replays stored inputs. The preset `fuzz` adds the coverage counters that a search needs.
 if(NOT HQL_FUZZ)
   return()

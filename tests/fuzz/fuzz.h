@@ -1,5 +1,5 @@
 // What the fuzz targets share. A target is one file: run() takes one input and aborts when something that must hold does not, seeds()
-// makes the inputs of its corpus. fuzz.cc gives both to libFuzzer; docs/internals/testing.md, "Fuzzers", says how to run them. One thread.
+// makes the inputs of its corpus. fuzz.cc gives both to libFuzzer; docs/internals/test-suites.md, "Fuzzers", says how to run them. One thread.
 #pragma once
 
 #include <algorithm>

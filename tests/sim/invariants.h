@@ -1,4 +1,4 @@
-// The invariants of docs/internals/testing.md, "The simulator": the simulator reports each event here. The first breach is kept and ends the run.
+// The invariants of docs/internals/test-suites.md, "The simulator": the simulator reports each event here. The first breach is kept and ends the run.
 //
 // What a node claims in a frame is held against the bytes on its disk at that moment (log_watch.h), not against what it says of itself:
 // votes, candidacies and acknowledgements before their sync (R9), and pages ahead of the own log (R8), show at the frame or the page

@@ -1,5 +1,5 @@
 // One run of the simulator: a seed makes a cluster, a workload and faults, in two phases: safety under faults, then liveness on a healed
-// cluster (testing.md, "The simulator"). Separate random streams for workload and faults, so that faults can be taken out of a failing seed.
+// cluster (test-suites.md, "The simulator"). Separate random streams for workload and faults, so that faults can be taken out of a failing seed.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// CsvValues: makes values of the fields of CSV, by the kinds of their columns (docs/guides/import-export.md, "Values in CSV"). One thread.
+// CsvValues: makes values of the fields of CSV, by the kinds of their columns (reference/import-export.md, "Values in CSV"). One thread.
 #pragma once
 
 #include <cstddef>

@@ -12,7 +12,7 @@ module Hiqlite
   EXTENSION = File.join(__dir__, 'libhiqlite.so')
 
   # Makes this process a node and returns its number. config: path of a TOML file, or a Hash or JSON text with its keys; nil: $HQL_CONFIG,
-  # ./hiqlite.toml, else one embedded node.
+  # ./hiqlite.toml, else a single node.
   def self.start(config = nil)
     unless @boot
       boot = Database.new(':memory:')

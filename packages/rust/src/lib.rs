@@ -52,7 +52,7 @@ fn uri_of(database: &str, options: ClientOptions<'_>) -> String {
 
 impl Client {
     /// Makes this process a node and opens a replicated database. `config`: the path of a TOML file or JSON text with its keys; `None`:
-    /// `$HQL_CONFIG`, `./hiqlite.toml`, else one embedded node.
+    /// `$HQL_CONFIG`, `./hiqlite.toml`, else a single node.
     pub fn start(config: Option<&str>, database: &str) -> Result<Self> {
         Self::start_with(config, database, ClientOptions::default())
     }

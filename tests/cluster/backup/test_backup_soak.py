@@ -1,5 +1,5 @@
 """Continuous backups of three nodes to a distant S3 server, while nodes die, the server fails and days pass. Whatever a node calls restorable must
-restore, with exactly the rows of that moment (docs/internals/testing.md, "The backup soak test").
+restore, with exactly the rows of that moment (docs/internals/test-suites.md, "The backup soak test").
 
 HQL_BACKUP_SECONDS: for how long faults are drawn at random, after the first few that every run has. HQL_SEED repeats their order."""
 import base64

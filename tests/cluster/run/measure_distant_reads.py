@@ -1,5 +1,5 @@
 #!/usr/bin/python3 -B
-"""Prints the table of "Distant nodes" in docs/guides/run.md: three nodes, of which node 1 leads. $HQL_BUILD names the build."""
+"""Prints the table of "Distant nodes" in docs/benchmarks.md: three nodes, of which node 1 leads. $HQL_BUILD names the build."""
 import contextlib
 import statistics
 import tempfile

@@ -1,6 +1,6 @@
 """Two lives on three nodes, under a site that reads and writes throughout: one large database, and many small ones.
 
-docs/internals/testing.md ("Lives at scale") has the steps and the variables.
+docs/internals/test-suites.md ("Lives at scale") has the steps and the variables.
 """
 import contextlib
 import os

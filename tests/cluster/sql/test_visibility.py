@@ -1,4 +1,4 @@
-"""What a reader can see, and when (docs/guides/caches-locks-messages.md, "In a transaction" and "What a call waits for").
+"""What a reader can see, and when (docs/reference/shared-state.md, "In a transaction" and "What a call waits for").
 
 A fault point delays the applier of one node. So the moment between the decision of a transaction and its rows is long.
 """

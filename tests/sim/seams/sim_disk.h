@@ -1,4 +1,4 @@
-// SimDisk: one machine's file system in memory, with everything a disk can do to a program (testing.md, "The simulator"): torn and lost
+// SimDisk: one machine's file system in memory, with everything a disk can do to a program (test-suites.md, "The simulator"): torn and lost
 // writes, undone names, failed syncs, no space, latency, rot, and a crash at any chosen operation. It outlives the processes that use
 // it; each process is a SimEnv (tests/sim/seams/sim_env.h).
 //

@@ -1,5 +1,5 @@
 // SharedWork: clients of caches, counters, locks and messages on every node of a simulated cluster, and what has to be true of their answers
-// (docs/internals/testing.md, "The simulator"). It also sets clocks wrong. World lane.
+// (docs/internals/test-suites.md, "The simulator"). It also sets clocks wrong. World lane.
 #pragma once
 
 #include <map>

@@ -70,7 +70,7 @@ def _load() -> sqlite3.Connection:
 
 
 def start(config: str | os.PathLike[str] | Mapping[str, Any] | None = None) -> int:
-    """Makes this process a node, and returns its number. Without `config`: $HQL_CONFIG, ./hiqlite.toml, else one embedded node."""
+    """Makes this process a node, and returns its number. Without `config`: $HQL_CONFIG, ./hiqlite.toml, else a single node."""
     global _node
     with _mutex:
         text = json.dumps(dict(config), default=os.fspath) if isinstance(config, Mapping) else config
