@@ -11,11 +11,13 @@ namespace server {
 namespace {
 
 constexpr base::Micros kSecretLookTime = base::kSecond / 2;
+// In a StatefulSet a changed Secret must end the old secret_raft without an operator. Each kubelet delivers it within about two minutes.
+constexpr base::Micros kPodsRotationTime = 300 * base::kSecond;
 
-std::string secret_news(const std::string& key, const AcceptedSecret& secret) {
+std::string secret_news(const std::string& key, const AcceptedSecret& secret, const char* until) {
   if (secret.others().empty()) return key + " was reloaded; no other value is accepted";
   if (!secret.previous().empty()) return key + " was reloaded; " + key + "_previous is accepted too";
-  return key + " was reloaded; the value before is accepted too, until this node restarts";
+  return key + " was reloaded; the value before is accepted too, " + until;
 }
 
 }  // namespace
@@ -67,6 +69,7 @@ void LiveSecrets::watch(base::Lane& lane, Hooks hooks) {
 void LiveSecrets::look_later() {
   lane_->post_at(base::now() + kSecretLookTime, [this] {
     look();
+    end_replaced_raft_secret();
     look_later();
   });
 }
@@ -79,6 +82,13 @@ void LiveSecrets::look() {
   if (found && before == seen_) take(*found);
   if (std::exchange(seen_trouble_, trouble) != trouble || std::exchange(told_trouble_, trouble) == trouble) return;
   if (!found) hooks_.tell("", "the secrets cannot be reloaded, and stay as they are: " + trouble);
+}
+
+void LiveSecrets::end_replaced_raft_secret() {
+  if (!config_.in_stateful_set() || base::now() < raft_changed_at_ + kPodsRotationTime) return;
+  if (!raft_.forget_replaced()) return;
+  hooks_.raft_changed(raft_);
+  hooks_.tell("secret_raft", "the secret_raft before the last change is not accepted any more");
 }
 
 base::Status LiveSecrets::reload() {
@@ -97,8 +107,11 @@ void LiveSecrets::take(const node::RotatingSecrets& secrets) {
   config_.secret_raft = raft_.current();
   config_.secret_api = api_.current();
   record_protection(config_);
-  if (raft_changed) hooks_.tell("secret_raft", secret_news("secret_raft", raft_));
-  if (api_changed) hooks_.tell("secret_api", secret_news("secret_api", api_));
+  constexpr char kUntilRestart[] = "until this node restarts";
+  if (api_changed) hooks_.tell("secret_api", secret_news("secret_api", api_, kUntilRestart));
+  if (!raft_changed) return;
+  raft_changed_at_ = base::now();
+  hooks_.tell("secret_raft", secret_news("secret_raft", raft_, config_.in_stateful_set() ? "for 5 minutes" : kUntilRestart));
 }
 
 }  // namespace server

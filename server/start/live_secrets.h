@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/lane.h"
@@ -23,6 +24,8 @@ class AcceptedSecret {
   // Without `previous`, a replaced value stays accepted until the restart: nothing tells whether the others have the new one yet.
   // A secret neither appears nor vanishes without a restart. Returns whether others() or current() have changed.
   bool change(const std::string& current, const std::string& previous);
+  // Returns whether there was a replaced value.
+  bool forget_replaced() { return !std::exchange(replaced_, {}).empty(); }
   [[nodiscard]] const std::string& current() const { return current_; }
   [[nodiscard]] const std::string& previous() const { return previous_; }
   [[nodiscard]] std::vector<std::string> others() const;
@@ -56,6 +59,7 @@ class LiveSecrets {
   void look();
   void take(const node::RotatingSecrets& secrets);
   void publish();
+  void end_replaced_raft_secret();
 
   node::Config config_;
   AcceptedSecret raft_;
@@ -63,6 +67,7 @@ class LiveSecrets {
   base::Lane* lane_ = nullptr;
   Hooks hooks_;
   std::optional<node::RotatingSecrets> seen_;  // at the last look
+  base::Micros raft_changed_at_ = 0;
   std::string seen_trouble_;
   std::string told_trouble_;
   mutable base::Mutex mutex_;

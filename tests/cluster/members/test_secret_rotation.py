@@ -8,9 +8,10 @@ import sys
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from threading import Event
+from types import SimpleNamespace
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import STEADY, Cluster, scenes, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Cluster, scenes, wait_until  # noqa: E402
 from harness.grown import Folder, ask_on, ask_tls, grown_cluster, tls_connection  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
 from harness.previous_release import previous_build  # noqa: E402
@@ -19,12 +20,12 @@ OLD, NEW = "the old secret 0123456789", "the new secret 0123456789"
 
 
 @contextlib.contextmanager
-def writing(write):
+def writing(write, pause=0.02):
     """Calls write() all the time. An error fails the scene."""
     ended, rows = Event(), []
 
     def run():
-        while not ended.wait(0.02):
+        while not ended.wait(pause):
             rows.append(write())
 
     with ThreadPoolExecutor() as pool:
@@ -167,6 +168,28 @@ def files_are_reloaded(workspace):
     assert "secrets_dir" in two.run("check-config", check=False).stderr
 
 
+def only_pods_end_a_replaced_secret_by_themselves(workspace):
+    clusters = []
+    for name, settings in (("plain", ""), ("pods", 'node_id_from = "k8s"\n')):
+        os.mkdir(folder := os.path.join(workspace.path, name))
+        clusters.append(cluster_without_secrets(SimpleNamespace(path=folder), settings))
+    for cluster in clusters:
+        for server in cluster.servers:
+            Path(server.config).write_text(Path(server.config).read_text() + f'secret_raft = "{OLD}"\n')
+            server.start(HOSTNAME=f"db-{server.node_id - 1}")
+        cluster.wait_healthy().leader().execute("CREATE TABLE t(x)")
+        for server in cluster.servers:
+            Path(server.config).write_text(Path(server.config).read_text().replace(OLD, NEW))
+    plain, pods = clusters
+    with writing(lambda: pods.servers[0].execute("INSERT INTO t VALUES (1)"), pause=1):
+        wait_until(lambda: all("not accepted any more" in server.tail() for server in pods.servers), "the end of the old secret", 5 * PATIENCE)
+    for cluster in clusters:
+        cluster.servers[2].stop()
+        cluster.servers[2].start(HOSTNAME="db-2", HQL_SECRET_RAFT=OLD)
+    plain.servers[2].run("status", "--wait", "complete")
+    wait_until(lambda: "is not the same" in pods.servers[2].tail(), "the pods to refuse the old secret")
+
+
 def the_previous_release_knows_only_the_old_secret(workspace):
     cluster = cluster_without_secrets(workspace)
     for server in cluster.servers[1:]:
@@ -178,4 +201,5 @@ def the_previous_release_knows_only_the_old_secret(workspace):
 
 SCENES = scenes(one_command_rotates_a_grown_cluster, files_are_reloaded,
                 slow=(an_interrupted_rotation_resumes, variables_rotate_by_two_rolling_restarts),
+                soak=(only_pods_end_a_replaced_secret_by_themselves,),
                 outside=(the_previous_release_knows_only_the_old_secret,), threads=(one_command_rotates_a_grown_cluster,))
