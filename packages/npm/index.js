@@ -1,5 +1,6 @@
 // SQLite, replicated: every process is a node. The driver stays the one that you have.
 'use strict';
+const fs = require('node:fs');
 const path = require('node:path');
 const { HiqliteError, codes, find, outcome } = require('./errors.js');
 const { acquire } = require('./lock.js');
@@ -39,13 +40,28 @@ function completeWrites(prototype) {
   prototype.prepare[COMPLETES_WRITES] = true;
 }
 
+/** The package installs on every system, so that an application which depends on it does. Only a node needs Linux. */
+function load(boot) {
+  const refuse = (why, options) => new HiqliteError('HQL_REFUSED', `hiqlite: HQL_REFUSED: ${why}`, options);
+  if (process.platform !== 'linux') throw refuse(`Linux only: no node starts on ${process.platform}. Open a plain SQLite file here, or use a Linux container`);
+  if (!fs.existsSync(extension)) throw refuse(`${extension} is missing. If the package was installed on another system, install it again here`);
+  try {
+    boot.loadExtension(extension);
+  } catch (error) {
+    const cpu = require('./package.json').config?.cpu ?? process.arch; // scripts/packages sets it
+    const hasGlibc = process.report?.getReport().header?.glibcVersionRuntime !== undefined || process.versions.bun !== undefined;
+    if (cpu !== process.arch) throw refuse(`this package is for ${cpu}, not ${process.arch}. Install that for ${process.arch}, or the source`, { cause: error });
+    throw hasGlibc ? error : refuse(`Linux with glibc only, not Alpine: ${error.message}`, { cause: error });
+  }
+}
+
 /**
  * Makes this process a node. `boot` is any open connection of your driver that may load extensions. `config` is the path of a TOML file or an
  * object of its keys; without it: $HQL_CONFIG, ./hiqlite.toml, else one embedded node. `plain` names the databases that are replicated although the
  * driver takes no URI (better-sqlite3). Returns the number of the node.
  */
 function start(boot, config, plain = []) {
-  boot.loadExtension(extension);
+  load(boot);
   Driver = boot.constructor;
   completeWrites(Driver.prototype);
   const all = (sql, ...values) => value(boot, sql, ...values);

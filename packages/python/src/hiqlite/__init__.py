@@ -12,6 +12,7 @@ import ctypes
 import json
 import os
 import sqlite3
+import sys
 import threading
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -54,9 +55,23 @@ def _load_by_symbols() -> sqlite3.Connection:
                       "hiqlite.extension()")
 
 
+def _check_system() -> None:
+    """The package installs on every system, so that an application which depends on it does. Only a node needs Linux."""
+    if not sys.platform.startswith("linux"):
+        why = f"Linux only: no node starts on {sys.platform}. Open a plain SQLite file here, or use a Linux container"
+    elif not os.path.exists(extension()):
+        why = f"{extension()} is missing. If the package was built on another system, install it again here"
+    else:
+        return
+    error = errors.Refused(f"hiqlite: HQL_REFUSED: {why}")
+    error.detail = str(error)
+    raise error
+
+
 def _load() -> sqlite3.Connection:
     global _boot
     if _boot is None:
+        _check_system()
         boot: sqlite3.Connection = sqlite3.connect(":memory:", check_same_thread=False, factory=Connection)
         if hasattr(boot, "enable_load_extension"):
             boot.enable_load_extension(True)
