@@ -5,7 +5,7 @@ add_executable(hiqlite
     completion/completion.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/check.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc
-    run/database_listing.cc run/distant_reads.cc run/file_users.cc run/pending_imports.cc
+    run/database_listing.cc run/distant_reads.cc run/file_users.cc run/pending_imports.cc run/reset.cc
     run/program_file.cc run/program_notes.cc run/run_command.cc run/supervisor.cc run/watchdog.cc run/withheld_secrets.cc
     serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/replacement.cc serve/restart.cc
     serve/run_requests.cc serve/serve.cc

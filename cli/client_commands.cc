@@ -14,6 +14,7 @@
 #include "base/text/json_writer.h"
 #include "base/text/utc_time.h"
 #include "cli/command.h"
+#include "cli/run/mapped_path.h"
 #include "client/older_node.h"
 #include "client/rpc/queries.h"
 
@@ -277,7 +278,7 @@ void print_status(const Json& status) {
 }
 
 // Nothing, while nothing runs. A node of an earlier release does not know the question.
-void print_activity(const Result<Json>& all) {
+void print_activity(const Parsed& parsed, const Result<Json>& all) {
   constexpr std::size_t kRowsMax = 20;
   constexpr std::size_t kSqlMax = 60;
   if (!all && !client::is_older_node(all.error())) std::printf("\nactivity: %s\n", all.error().message.c_str());
@@ -293,7 +294,7 @@ void print_activity(const Result<Json>& all) {
       row["sql"] = std::string(base::whole_characters(sql, kSqlMax)) + "...";
   }
   if (count > 0) {
-    std::printf("\nactivity; hiqlite exec \"SELECT hql_cancel('ID')\" ends one:\n");
+    std::printf("\nactivity; hiqlite exec%s \"SELECT hql_cancel('ID')\" ends one:\n", config_option(parsed).c_str());
     print_rows(rows, {"id", "node", "database", "state", "pid", "program", "user", "age_ms", "sql"});
   }
   if (count > kRowsMax) std::printf("... of %zu; --field activity and SELECT * FROM hql_activity have all\n", count);
@@ -349,7 +350,7 @@ int run_status(const Parsed& parsed) {
     std::printf("%s\n", base::dump_json_indented(status, 2).c_str());
   } else {
     print_status(status);
-    if (!parsed.has("wait")) print_activity(rpc::ask_for_object(ask_node, {rpc::Op::kActivity}));
+    if (!parsed.has("wait")) print_activity(parsed, rpc::ask_for_object(ask_node, {rpc::Op::kActivity}));
   }
   return kOk;
 }

@@ -1,6 +1,8 @@
 // exec: an SQL statement or a script, run by the cluster. The rows arrive as JSON (exec/request.h)
 // and are printed while it is parsed, so a large result is not copied.
+#include <poll.h>
 #include <strings.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -9,14 +11,20 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <optional>
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "base/text/base64.h"
 #include "base/text/blob_literal.h"
 #include "base/text/json_scan.h"
+#include "base/text/quoting.h"
 #include "base/text/repeated_keys.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/run/mapped_path.h"
+#include "cli/run/node_keeper.h"
+#include "cli/run/reset.h"
 #include "client/client.h"
 #include "exec/connection.h"
 #include "exec/request.h"
@@ -181,7 +189,7 @@ base::Result<exec::Answer> vacuum(const node::Config& config, const std::string&
   return exec::Answer{.json = "[]"};
 }
 
-base::Result<std::string> read_script() {
+base::Result<std::string> read_script(const Parsed& parsed) {
   std::string script;
   std::vector<char> part(std::size_t{64} << 10);
   while (std::feof(stdin) == 0) {
@@ -189,9 +197,11 @@ base::Result<std::string> read_script() {
     if (std::ferror(stdin) != 0)
       return base::make_error(base::Code::kIo, std::string("standard input: ") + std::strerror(errno));
     if (script.size() > node::kRequestBytesMax)
-      return base::make_error(base::Code::kTooLarge, "the script has more than " +
-                                                         std::to_string(node::kRequestBytesMax >> 20) +
-                                                         " MiB; `hiqlite import --format sql -` takes any size");
+      return base::make_error(base::Code::kTooLarge,
+                              "the script has more than " + std::to_string(node::kRequestBytesMax >> 20) +
+                                  " MiB; `hiqlite import" + config_option(parsed) +
+                                  (parsed.has("db") ? " --db " + base::shell_word(parsed.get("db")) : "") +
+                                  " --format sql -` takes any size");
   }
   return script;
 }
@@ -208,6 +218,28 @@ exec::RequestKind request_kind_of(const Parsed& parsed, const std::string& sql) 
   return returns_no_rows(sql) ? exec::RequestKind::kExecute : exec::RequestKind::kTransaction;
 }
 
+// --start. Returns when a node answers; the one that `keeper` has started must also have a quorum.
+base::Status start_node(NodeKeeper& keeper, const node::Config& config, long timeout_ms) {
+  constexpr int kStartPollMs = 10;
+  if (::access((config.data_dir + "/id").c_str(), F_OK) != 0 && errno == ENOENT)
+    return base::make_error(base::Code::kNotFound,
+                            "data_dir \"" + config.data_dir +
+                                "\" has no node, and --start creates none; name the node with -c or --data-dir");
+  for (const base::Micros end = base::now() + timeout_ms * base::kMillisecond;; ::poll(nullptr, 0, kStartPollMs)) {
+    HQL_TRY(keeper.tick());
+    if (int status = 0; keeper.pid() != 0 && ::waitpid(keeper.pid(), &status, WNOHANG) > 0 && keeper.ended(status))
+      return base::make_error(base::Code::kNotStarted, "the node of " + config.data_dir + " has not started");
+    const auto answer = rpc::brief_status(asker(config, timeout_ms));
+    if (answer) break;
+    if (answer.error().code != base::Code::kNotStarted || base::now() >= end) return answer.error();
+  }
+  HQL_TRY(keeper.answered());
+  if (keeper.pid() == 0) return {};
+  HQL_TRY(
+      asker(config, timeout_ms)({.op = rpc::Op::kWaitHealthy, .timeout_ms = static_cast<std::uint32_t>(timeout_ms)}));
+  return {};
+}
+
 }  // namespace
 
 int run_exec(const Parsed& parsed) {
@@ -216,7 +248,7 @@ int run_exec(const Parsed& parsed) {
   if (parsed.has("json") && (parsed.has("csv") || parsed.has("header")))
     return usage_error(*parsed.command, "--json goes without --csv and --header");
   const bool is_script = parsed.words.empty() || parsed.words[0] == "-";
-  auto sql = is_script ? read_script() : base::Result<std::string>(parsed.words[0]);
+  auto sql = is_script ? read_script(parsed) : base::Result<std::string>(parsed.words[0]);
   if (!sql) return report(sql.error());
   if (is_script && exec::is_blank(*sql)) return usage_error(*parsed.command, kMissing);
   if (!is_script && has_several_statements(*sql))
@@ -226,6 +258,11 @@ int run_exec(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const long timeout = parsed.number("timeout", config->commit_timeout_ms, 1, kTimeoutMsMax);
+  std::optional<NodeKeeper> keeper;  // stops the node that it has started
+  if (parsed.has("start"))
+    if (const auto started = start_node(keeper.emplace(parsed, config->data_dir), *config, timeout); !started)
+      return report(started.error());
+  wait_for_resets(config->data_dir);
   exec::Request request;
   request.kind = request_kind_of(parsed, *sql);
   request.foreign_keys = config->foreign_keys ? 1 : 0;

@@ -4,6 +4,7 @@
 #include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/node_files.h"
+#include "cli/run/mapped_path.h"
 #include "pages/files.h"
 #include "pages/tx.h"
 #include "server/start/data_dir_lock.h"
@@ -82,8 +83,8 @@ int run_rebuild(const Parsed& parsed) {
         "database " + name +
             " cannot be rebuilt: the log was compacted, and this node is the only voter, or was removed. "
             "Nothing was changed. "
-            "On the only voter, start the node, get a file with `hiqlite restore -o`, drop the database, and import "
-            "that file"));
+            "On the only voter, start the node, get a file with `hiqlite restore" +
+            config_option(parsed) + " --db " + name + " -o restored.db`, drop the database, and import that file"));
   const auto moved = pages::set_aside(env, dir, name, ".set-aside-" + base::hex16(env.random()));
   if (!moved) return report(moved.error());
   if (moved->empty())

@@ -9,8 +9,11 @@
 
 #include "base/os/file_owner.h"
 #include "base/text/percent.h"
+#include "base/text/quoting.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/run/mapped_path.h"
+#include "cli/run/reset.h"
 #include "exec/connection.h"
 #include "ext/preload/settings.h"
 
@@ -60,12 +63,14 @@ int run_shell(const Parsed& parsed) {
   const std::string data_dir = real;
   ::free(real);
   const std::string file = data_dir + "/db/" + name;
+  wait_for_resets(data_dir);
   const auto is_writable = can_write(*config, name);
   if (!is_writable) return report(is_writable.error());
   if (::access(file.c_str(), R_OK) != 0)
     return report(base::make_error(base::Code::kNotFound,
                                    "database \"" + name + "\": " + file + ": " + std::strerror(errno) +
-                                       "; create it with `hiqlite exec --db " + name + " \"CREATE TABLE ...\"`"));
+                                       "; create it with `hiqlite exec" + config_option(parsed) + " --db " +
+                                       base::shell_word(name) + " --start \"CREATE TABLE ...\"`"));
   std::vector<std::string> words = {"sqlite3"};
   const auto type = [&words](const std::string& line) { words.insert(words.end(), {"-cmd", line}); };
   const std::string address = exec::quoted_text("unix:" + data_dir);

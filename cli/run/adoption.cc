@@ -15,6 +15,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "base/text/quoting.h"
 #include "cli/host.h"
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
@@ -128,8 +129,9 @@ base::Status check_origin(const MappedPath& mapped, const std::string& data_dir)
                                 ": check -c. To move the data, run `hiqlite leave` with that node, then --import "
                                 "with this one. To use this node's database instead, delete the placeholder");
   if (origin->database == mapped.name) return {};
-  return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name + ": give --db " + mapped.given +
-                                                   "=" + origin->database + ", or delete the placeholder");
+  return base::make_error(base::Code::kExists, stands_for + ", not " + mapped.name + ": give --db " +
+                                                   base::shell_word(mapped.given + "=" + origin->database) +
+                                                   ", or delete the placeholder");
 }
 
 base::Status check_file(const Parsed& parsed, const MappedPath& mapped) {
@@ -145,10 +147,10 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
   const std::string place = mapped.place();
   const auto is_known = [&] { return record.has_path(mapped.name, place); };
   if (const auto other = mapped.is_named || is_known() ? std::nullopt : record.other_path(mapped.name, place))
-    return base::make_error(base::Code::kExists, "the database " + mapped.name + " belongs to " + *other +
-                                                     ". Give this path its own: --db " + mapped.given +
-                                                     "=other.db; or share that one: --db " + mapped.given + "=" +
-                                                     mapped.name);
+    return base::make_error(base::Code::kExists,
+                            "the database " + mapped.name + " belongs to " + *other +
+                                ". Give this path its own: --db " + base::shell_word(mapped.given + "=other.db") +
+                                "; or share that one: --db " + base::shell_word(mapped.given + "=" + mapped.name));
   HQL_TRY(check_origin(mapped, data_dir));
   if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
   if (!vfs::read_placeholder(place))
@@ -167,14 +169,15 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                               "an empty database, delete the file");
 }
 
-base::Status renew_copies(const std::vector<MappedPath>& files, const Names& existing, const std::string& data_dir) {
+base::Status renew_copies(const Parsed& parsed, const std::vector<MappedPath>& files, const Names& existing,
+                          const std::string& data_dir) {
   std::vector<vfs::PathRecord::Placeholder> originals;
   int count = 0;
   for (const MappedPath& mapped : files) {
     if (!existing.contains(mapped.name) || vfs::look_at(mapped.path) != AtPath::kPlaceholder) continue;
     const std::string place = mapped.place();
     HQL_ASSIGN(was_replaced, vfs::renew_copy(place, mapped.name, data_dir));
-    if (was_replaced && count++ == 0) say(vfs::replacement_warning(mapped.given, mapped.name));
+    if (was_replaced && count++ == 0) say(vfs::replacement_warning(mapped.given, mapped.name, config_option(parsed)));
     if (vfs::is_original(place)) originals.push_back({mapped.name, place});
   }
   vfs::PathRecord(data_dir).set_originals(originals, true);  // they may have been moved here

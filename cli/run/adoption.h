@@ -22,7 +22,8 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
                                bool exists);
 
 // Warns once if copies have replaced placeholders. Errors: those of vfs::renew_copy().
-base::Status renew_copies(const std::vector<MappedPath>& files, const Names& existing, const std::string& data_dir);
+base::Status renew_copies(const Parsed& parsed, const std::vector<MappedPath>& files, const Names& existing,
+                          const std::string& data_dir);
 // For the files that are there at the start, before adopt(). kExists: the file of a pattern would bring back a database that was imported
 // and dropped while this machine was away. Where the path has had its placeholder, somebody has put the file there since, on purpose.
 base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const MappedPath& mapped,

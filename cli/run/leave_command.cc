@@ -96,10 +96,8 @@ base::Result<std::string> leave(const Parsed& parsed, const std::vector<MappedPa
     std::printf("%s is a plain SQLite file again.\n", mapped.given.c_str());
   }
   std::puts("A plain file misses the later writes of a program that still runs on another node.");
-  const std::string options = config_option(parsed);
-  std::printf("%s, while `hiqlite serve%s` runs: hiqlite exec%s \"SELECT hql_drop_database('%s')\"\n",
-              files.size() == 1 ? "The database stays. To drop it" : "The databases stay. To drop one", options.c_str(),
-              options.c_str(), files[0].name.c_str());
+  std::printf("%s: %s\n", files.size() == 1 ? "The database stays. To drop it" : "The databases stay. To drop one",
+              drop_command(config_option(parsed), files[0].name).c_str());
   return std::string();
 }
 

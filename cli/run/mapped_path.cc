@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <array>
+#include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <system_error>
@@ -12,6 +13,7 @@
 #include "base/os/file_owner.h"
 #include "base/os/named_file.h"
 #include "base/text/json.h"
+#include "base/text/quoting.h"
 #include "cli/run/child.h"
 #include "pages/tx.h"
 #include "vfs/mapped/pattern.h"
@@ -43,7 +45,7 @@ base::Result<MappedPath> parse_pattern(const std::string& value, const std::stri
     return wrong_value(value, valid.error().message);
   // The name of the working directory often changes with each release.
   if (prefix.empty() && (given.find_first_not_of("./") >= begin || !pattern_of(mapped).check()))
-    return wrong_value(value, "the names of its databases need a prefix: --db '" + given + "=app'");
+    return wrong_value(value, "the names of its databases need a prefix: --db " + base::shell_word(given + "=app"));
   if (const auto valid = pattern_of(mapped).check(); !valid) return wrong_value(value, valid.error().message);
   return mapped;
 }
@@ -84,7 +86,8 @@ base::Result<MappedPath> parse_db(const std::string& value) {
   if (given.find('*') != std::string::npos && !fs::exists(given, error)) return parse_pattern(value, given, prefix);
   const std::string name = is_named ? prefix : file;
   if (const auto valid = pages::valid_database_name(name); !valid)
-    return wrong_value(value, valid.error().message + "; give the database a name: --db '" + given + "=app.db'");
+    return wrong_value(
+        value, valid.error().message + "; give the database a name: --db " + base::shell_word(given + "=app.db"));
   const std::string path = fs::absolute(given, error).string();
   if (error) return wrong_value(value, error.message());
   return MappedPath{given, path, name, is_named};
@@ -122,16 +125,20 @@ base::Result<std::vector<MappedPath>> mapped_paths(const Parsed& parsed) {
       if (other.place() == mapped.place() && other.pattern == mapped.pattern)
         return wrong_value(value, "this file is given twice");
       if (other.is_pattern() && mapped.is_pattern() && other.name == mapped.name && other.place() != mapped.place())
-        return wrong_value(value, other.given + " has the prefix " + other.name + " too; give one its own: --db '" +
-                                      mapped.given + "=other'");
+        return wrong_value(value, other.given + " has the prefix " + other.name + " too; give one its own: --db " +
+                                      base::shell_word(mapped.given + "=other"));
       if (other.name == mapped.name && !other.is_pattern() && !mapped.is_pattern())
         return wrong_value(value, other.given + " is the database " + other.name +
-                                      " too; give one its own name: --db " + mapped.given + "=other.db");
+                                      " too; give one its own name: --db " +
+                                      base::shell_word(mapped.given + "=other.db"));
     }
     all.push_back(std::move(mapped));
   }
   if (all.empty())
     return base::make_error(base::Code::kArgument, "--db is missing: the path of the program's SQLite file");
+  if (parsed.has("allow-reset") && parsed.has("no-create"))
+    return base::make_error(base::Code::kArgument,
+                            "--allow-reset goes without --no-create, which would wait for data after a reset");
   std::stable_partition(all.begin(), all.end(), [](const MappedPath& mapped) { return !mapped.is_pattern(); });
   return all;
 }
@@ -218,8 +225,16 @@ bool maps(const MappedPath& mapped, const std::string& database) {
 }
 
 std::string config_option(const Parsed& parsed) {
-  return (parsed.has("config") ? " -c " + parsed.get("config") : "") +
-         (parsed.has("data-dir") ? " --data-dir " + parsed.get("data-dir") : "");
+  const auto option = [&parsed](const char* name, const char* spelling, const char* variable) {
+    const char* const inherited = std::getenv(variable);
+    const std::string value = parsed.get(name, inherited != nullptr ? inherited : "");
+    return value.empty() || value.starts_with('{') ? "" : spelling + base::shell_word(value);  // JSON may have secrets
+  };
+  return option("config", " -c ", "HQL_CONFIG") + option("data-dir", " --data-dir ", "HQL_DATA_DIR");
+}
+
+std::string drop_command(const std::string& options, const std::string& database) {
+  return "hiqlite exec" + options + " --start \"SELECT hql_drop_database('" + database + "')\"";
 }
 
 }  // namespace cli

@@ -47,7 +47,9 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
 base::Status check_links(const MappedPath& mapped, const std::string& data_dir);
 // Whether that database is the one of the file, or one of the pattern. Any thread.
 bool maps(const MappedPath& mapped, const std::string& database);
-// " -c FILE", or "": for commands in messages.
+// For commands in messages: the options that name this command's node in another shell, such as " -c FILE", or "".
 std::string config_option(const Parsed& parsed);
+// It also works when the node has ended with this command. `options`: of config_option().
+std::string drop_command(const std::string& options, const std::string& database);
 
 }  // namespace cli

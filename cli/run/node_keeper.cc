@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "base/text/quoting.h"
 #include "cli/command.h"
 #include "cli/run/child.h"
 #include "server/start/data_dir_access.h"
@@ -56,7 +57,8 @@ base::Result<pid_t> NodeKeeper::start() {
 std::string NodeKeeper::why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const {
   if (pid_ == 0 || (user_ != 0 && owner != user.user)) return "run the program as the user of " + data_dir_;
   if (const std::string folder = place.substr(0, place.rfind('/')); !base::may_write(user, folder))
-    return "the new user may not write to " + folder + "; give it that folder with chown";
+    return "the new user may not write to " + folder + "; give it that folder with chown " + std::to_string(user.user) +
+           " " + base::shell_word(folder);
   const base::Status may = server::may_give_data_dir(data_dir_, user);
   return may ? "" : may.error().message;
 }

@@ -15,6 +15,7 @@
 
 #include "base/file_names.h"
 #include "base/os/posix_env.h"
+#include "base/text/quoting.h"
 #include "cli/run/child.h"
 #include "vfs/mapped/original.h"
 #include "vfs/mapped/path_record.h"
@@ -55,6 +56,7 @@ PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::s
       data_dir_(std::move(data_dir)),
       options_(config_option(parsed)),
       imports_(parsed.has("import")),
+      allows_reset_(parsed.has("allow-reset")),
       events_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
 
 // --- which files are due --------------------------------------------------------------------------------------------------
@@ -116,7 +118,8 @@ std::vector<PathGuard::Guarded*> PathGuard::guarded_among(const Names& names) {
 void PathGuard::finish_check(Guarded& guarded) {
   watch_folder(guarded);
   if (!guarded.mapped.is_member || guarded.is_adopting || guarded.was_changed || guarded.has_new_folder ||
-      guarded.dropped_at != 0 || guarded.exists != existing_.contains(guarded.mapped.name) ||
+      left_missing_.contains(guarded.mapped.name) || guarded.dropped_at != 0 ||
+      guarded.exists != existing_.contains(guarded.mapped.name) ||
       (may_be_template(guarded) && vfs::look_at(guarded.place) == AtPath::kOther))
     due_.insert(guarded.mapped.name);
 }
@@ -222,10 +225,12 @@ base::Status PathGuard::update(const DatabaseListing& listing, base::Micros drop
 
 base::Status PathGuard::update_one(Guarded& guarded, bool exists, base::Micros drop_grace) {
   const std::string& name = guarded.mapped.name;
+  if (awaits_reset(guarded)) return {};
   if (exists) guarded.dropped_at = 0;
   if ((guarded.exists || guarded.was_ever_changed) && !exists) {
     if (guarded.dropped_at == 0) guarded.dropped_at = base::now();
     if (base::now() < guarded.dropped_at + drop_grace && judge(guarded)) return {};
+    left_missing_.erase(name);
     guarded = {
         .mapped = guarded.mapped, .place = guarded.place, .had_journal = guarded.had_journal, .watch = guarded.watch};
     if (vfs::look_at(guarded.place) == AtPath::kPlaceholder) {
@@ -235,6 +240,11 @@ base::Status PathGuard::update_one(Guarded& guarded, bool exists, base::Micros d
   }
   HQL_TRY(check_one(guarded));
   const AtPath found = vfs::look_at(guarded.place);
+  if (left_missing_.contains(name) && vfs::is_missing(found) && exists) {
+    guarded.exists = true;
+    return {};
+  }
+  if (left_missing_.erase(name) != 0) guarded.has_placeholder = found == AtPath::kPlaceholder;
   const bool is_template =
       may_be_template(guarded) && (found == AtPath::kOther || (found == AtPath::kEmpty && !exists));
   if (guarded.exists || is_template || (!exists && (found != AtPath::kEmpty || guarded.mapped.is_member))) return {};
@@ -292,6 +302,16 @@ PathGuard::Guarded* PathGuard::guarded_at(const std::string& place) {
   return found != places_.end() ? &guarded_.at(found->second) : nullptr;
 }
 
+// A reservation says that the database was dropped. With --allow-reset, another launcher may have done that after the deletion.
+void PathGuard::note_own_rename(Guarded& guarded, const std::string& spare) {
+  const bool reserves = spare.starts_with(vfs::kSpareReservationPrefix);
+  if (allows_reset_ && reserves) note_drop(guarded.mapped.name);
+  if (allows_reset_ && spare.starts_with(vfs::kSpareResetPrefix)) forget_changes(guarded);
+  if (guarded.was_ever_changed && !spare.starts_with(vfs::kSpareRenewalPrefix)) guarded.was_put_back = true;
+  if (!reserves) guarded.has_placeholder = true;
+  left_missing_.erase(guarded.mapped.name);
+}
+
 void PathGuard::note_event(const inotify_event& event, const std::string& place) {
   const std::string_view file = event.name;
   if (file.starts_with(vfs::kSparePrefix)) {
@@ -314,12 +334,12 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
   const std::uint32_t previous = std::exchange(guarded->last_event, event.mask);
   if ((event.mask & (IN_MODIFY | IN_ATTRIB)) == 0) guarded->is_open = (event.mask & (IN_CREATE | IN_OPEN)) != 0;
   if (own_rename) {
-    const std::string& spare = own_rename.mapped();
-    if (guarded->was_ever_changed && !spare.starts_with(vfs::kSpareRenewalPrefix)) guarded->was_put_back = true;
-    if (!spare.starts_with(vfs::kSpareReservationPrefix)) guarded->has_placeholder = true;
+    note_own_rename(*guarded, own_rename.mapped());
   } else if ((event.mask & kChanges) != 0 && guarded->has_placeholder) {
     guarded->was_changed = true;
     guarded->was_ever_changed = true;
+    guarded->was_moved_away =
+        (event.mask & IN_MOVED_FROM) != 0 || (guarded->was_moved_away && vfs::is_missing(vfs::look_at(place)));
     if (vfs::look_at(place) == AtPath::kNothing) guarded->was_missing = true;
   } else if ((event.mask & IN_CLOSE_NOWRITE) != 0 && (previous & IN_ATTRIB) != 0) {
     guarded->reads = std::max(0, guarded->reads - 2);  // the open of the excuse, and the one that it is for
@@ -359,34 +379,102 @@ bool PathGuard::read_events() {
   return !touched_.empty();
 }
 
+// --- resets ---------------------------------------------------------------------------------------------------------------
+
+// Only an event proves a deletion. Who renames the file wants to keep its data.
+bool PathGuard::awaits_reset(const Guarded& guarded) const {
+  return allows_reset_ && guarded.was_changed && !guarded.was_moved_away && !guarded.was_put_back &&
+         !guarded.had_journal && vfs::is_missing(vfs::look_at(guarded.place)) &&
+         guarded.mapped.place() == guarded.place;
+}
+
+std::optional<PathGuard::Deletion> PathGuard::next_deletion(OpenFiles open_files) {
+  if (!allows_reset_) return std::nullopt;
+  for (const Guarded* const guarded : guarded_among(due_))
+    if (awaits_reset(*guarded) && (!guarded->is_open || open_files == OpenFiles::kInclude))
+      return Deletion{guarded->mapped, guarded->written_at, guarded->is_open};
+  return std::nullopt;
+}
+
+void PathGuard::forget_changes(Guarded& guarded) {
+  guarded.has_placeholder = guarded.was_changed = guarded.was_ever_changed = false;
+  guarded.was_missing = guarded.was_moved_away = guarded.was_put_back = false;
+  guarded.reads = 0;
+}
+
+void PathGuard::leave_missing(const std::string& database) {
+  left_missing_.insert(database);
+  for (Guarded* const guarded : guarded_among({database})) forget_changes(*guarded);
+}
+
+void PathGuard::note_drop(const std::string& database) {
+  left_missing_.erase(database);
+  for (Guarded* const guarded : guarded_among({database})) {
+    forget_changes(*guarded);
+    guarded->exists = false;
+    guarded->dropped_at = 0;
+  }
+}
+
+base::Status PathGuard::put_back(const std::string& place) {
+  read_events();
+  Guarded* const guarded = guarded_at(place);
+  if (guarded == nullptr || awaits_reset(*guarded)) return {};
+  HQL_TRY(check_one(*guarded));
+  if (guarded->has_placeholder) return {};
+  HQL_TRY(make_folder(std::filesystem::path(place).parent_path()));
+  watch_folder(*guarded);
+  vfs::PathRecord(data_dir_).add_path(guarded->mapped.name, place);
+  return vfs::put_placeholder_after_reset(place, guarded->mapped.name, data_dir_);
+}
+
+std::vector<MappedPath> PathGuard::files() const {
+  std::vector<MappedPath> all;
+  all.reserve(guarded_.size());
+  for (const auto& [name, guarded] : guarded_) all.push_back(guarded.mapped);
+  return all;
+}
+
+std::string PathGuard::reset_advice(const Guarded& guarded) const {
+  if (!allows_reset_) return "in development, --allow-reset makes a deletion reset the database";
+  return guarded.was_put_back
+             ? "a process without --allow-reset has put the placeholder back, so give all launchers that option"
+             : "--allow-reset acts when the file is deleted or emptied, not when it or its folder is renamed";
+}
+
 // --- verdicts -------------------------------------------------------------------------------------------------------------
 
 base::Status PathGuard::judge(const Guarded& guarded) const {
   if (guarded.is_adopting) return {};
   const MappedPath& mapped = guarded.mapped;
   const AtPath found = vfs::look_at(guarded.place);
-  const std::string replace = "hiqlite import" + options_ + " --db " + mapped.name + " --replace FILE";
+  const std::string replace = "hiqlite import" + options_ + " --db " + mapped.name + " --replace ";
   if ((found == AtPath::kOther && !may_be_template(guarded)) || guarded.had_journal)
     return base::make_error(
         base::Code::kRefused,
         mapped.given + " has become a plain file, which is not replicated. It is kept: move it away, or " +
-            (guarded.has_placeholder ? "put its data into the database: " + replace : "adopt it with --import") +
+            (guarded.has_placeholder ? "put its data into the database: " + replace + base::shell_word(guarded.place) +
+                                           ", and then move it away"
+                                     : "adopt it with --import") +
             ". Either it was put there, or the program's SQLite was not reached; " + kCheckAdvice);
+  if (awaits_reset(guarded) || (left_missing_.contains(mapped.name) && vfs::is_missing(found))) return {};
   const bool is_gone = found == AtPath::kNothing || (found == AtPath::kEmpty && !guarded.is_open);
   // A folder that was deleted and created again has no watch yet. An original there is not the work of `tar` or `cp`.
-  const bool is_back = guarded.was_put_back || (guarded.was_missing && vfs::is_original(guarded.place));
+  const bool is_back =
+      guarded.was_put_back || (!allows_reset_ && guarded.was_missing && vfs::is_original(guarded.place));
   const bool was_deleted = is_back || (is_gone && (guarded.exists || guarded.was_ever_changed));
   // A read beside the writer would mix its events with the writer's.
   const bool may_be_foreign = guarded.was_changed && !guarded.is_open && !was_deleted && found == AtPath::kPlaceholder;
   const auto origin = may_be_foreign ? vfs::read_placeholder(guarded.place) : std::nullopt;
   if (!was_deleted && (!origin || origin->database == mapped.name)) return {};
   if (mapped.place() != guarded.place) return {};  // the folder of a former release was removed
-  return base::make_error(
-      base::Code::kRefused,
-      mapped.given + (origin ? " was replaced by the placeholder of " + origin->database : " was deleted") +
-          ", but the database " + mapped.name +
-          " is unchanged, and still has all its data. To delete that on all nodes: hiqlite exec" + options_ +
-          " \"SELECT hql_drop_database('" + mapped.name + "')\"; to replace it: " + replace);
+  return base::make_error(base::Code::kRefused,
+                          mapped.given +
+                              (origin ? " was replaced by the placeholder of " + origin->database : " was deleted") +
+                              ", but the database " + mapped.name +
+                              " is unchanged, and still has all its data. To delete that on all nodes: " +
+                              drop_command(options_, mapped.name) + "; to replace it: " + replace + "FILE" +
+                              (origin ? "" : "; " + reset_advice(guarded)));
 }
 
 base::Status PathGuard::check_one(const Guarded& guarded) {
@@ -441,11 +529,12 @@ void PathGuard::report_replacements() {
     if ((found != AtPath::kPlaceholder && found != AtPath::kReserved) || !judge(guarded)) continue;
     guarded.was_changed = false;
     guarded.was_missing = false;
+    guarded.was_moved_away = false;
     // An original was only touched, or the process that has renewed it has warned.
     if (!std::exchange(guarded.has_new_folder, false) && vfs::is_original(guarded.place)) continue;
     const auto renewed = vfs::renew_copy(guarded.place, name, data_dir_);
     if (++count <= kReportsMax)
-      say(renewed ? vfs::replacement_warning(guarded.mapped.given, name) : renewed.error().message);
+      say(renewed ? vfs::replacement_warning(guarded.mapped.given, name, options_) : renewed.error().message);
   }
   if (count > kReportsMax) say(std::to_string(count - kReportsMax) + " more placeholders were replaced by copies");
 }
@@ -459,8 +548,8 @@ void PathGuard::report_node_files(base::Micros pause) {
     if (guarded.node_file.take_removal() && ++count <= kReportsMax)
       say(data_dir_ + "/db/" + name +
           ", the node's own file, was deleted or replaced. The node restores it with all its data. To delete that on "
-          "all nodes: hiqlite exec" +
-          options_ + " \"SELECT hql_drop_database('" + guarded.mapped.name + "')\"");
+          "all nodes: " +
+          drop_command(options_, name));
     if (guarded.node_file.take_read() && ++count <= kReportsMax)
       say(data_dir_ + "/db/" + name +
           ", the node's own file, was read as a plain file, but the newest commits are in its -wal. " +
@@ -476,6 +565,10 @@ void PathGuard::report_reads(base::Micros until, base::Micros pause) {
   int count = 0;
   for (Guarded* const each : guarded_among(std::exchange(unreported_, {}))) {
     Guarded& guarded = *each;
+    if (guarded.read_at <= until && guarded.reads > 0 && count < kReportsMax) {
+      const vfs::FolderLock lock = vfs::lock_reads(guarded.place);  // the excuse of another launcher may be on its way
+      read_events();
+    }
     if (guarded.read_at <= until && std::exchange(guarded.reads, 0) > 0 && ++count <= kReportsMax)
       say(guarded.mapped.given + " was read as a plain file, but it is only a placeholder. " + backup_advice(guarded) +
           ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice);

@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -48,6 +49,22 @@ class PathGuard {
   // Whether a copy of a placeholder was made beside it, and is still there. That is forgotten then.
   bool take_empty_backup();
 
+  // For Resetter. With --allow-reset, a placeholder that is deleted or emptied is no error, and stays so until one of these methods is called.
+  struct Deletion {
+    MappedPath mapped;
+    base::Micros at = 0;
+    bool is_open = false;  // the empty file
+  };
+  enum class OpenFiles : std::uint8_t { kSkip, kInclude };
+  std::optional<Deletion> next_deletion(OpenFiles open_files);
+  // The database is empty. Its path stays missing until put_back(), because programs create their schema when the file is missing.
+  void leave_missing(const std::string& database);
+  // The database of `place` exists, and the program is about to use it. Errors: those of check(); kIo, kPermission.
+  base::Status put_back(const std::string& place);
+  // The database does not exist any more.
+  void note_drop(const std::string& database);
+  [[nodiscard]] std::vector<MappedPath> files() const;
+
  private:
   struct Guarded {
     MappedPath mapped;
@@ -58,6 +75,7 @@ class PathGuard {
     bool was_ever_changed = false;  // stays when report_replacements() clears was_changed
     bool was_missing = false;       // at a look since that change
     bool was_put_back = false;      // by the extension or another launcher, which found no file or an empty one
+    bool was_moved_away = false;    // by the last change
     bool has_new_folder = false;    // another folder has taken the path of the watched one
     bool is_open = false;           // by anybody; `cp` empties a file before it writes
     bool had_journal = false;       // SQLite has created a -journal or -wal beside it
@@ -83,6 +101,10 @@ class PathGuard {
   base::Status follow_all(const std::vector<MappedPath>& files);
   base::Status update_one(Guarded& guarded, bool exists, base::Micros drop_grace);
   [[nodiscard]] bool may_be_template(const Guarded& guarded) const;
+  [[nodiscard]] bool awaits_reset(const Guarded& guarded) const;
+  [[nodiscard]] std::string reset_advice(const Guarded& guarded) const;
+  void forget_changes(Guarded& guarded);
+  void note_own_rename(Guarded& guarded, const std::string& spare);
   [[nodiscard]] base::Status judge(const Guarded& guarded) const;
   base::Status check_one(const Guarded& guarded);
   std::vector<Guarded*> guarded_among(const Names& names);
@@ -98,12 +120,14 @@ class PathGuard {
   const std::string data_dir_;
   const std::string options_;
   const bool imports_;
+  const bool allows_reset_;
   const Descriptor events_;
   std::map<std::string, Guarded> guarded_;     // by database
   std::map<std::string, std::string> places_;  // the database of each place
   std::map<int, std::string> folders_;         // by watch
   Names existing_;                             // as of the last listing
   Names due_;                                  // for the next update()
+  Names left_missing_;                         // see leave_missing()
   Names unreported_;                           // with reads, or with a use of the node's file
   std::string last_in_turn_;                   // of make_next_due()
   base::Micros search_at_ = 0;

@@ -57,6 +57,7 @@ base::Status Preloading::find_library() {
 
 base::Status Preloading::protect_node(const Parsed& parsed, const node::Config& config, const std::string& data_dir) {
   if (parsed.has("attach")) ::setenv(server::kAttachVariable, data_dir.c_str(), 1);
+  allows_reset_ = parsed.has("allow-reset");
   return secrets_.start(parsed, config);
 }
 
@@ -83,6 +84,7 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
   set_variable(environment, HQL_RUN_FILES, files);
   set_variable(environment, HQL_RUN_PATTERNS, patterns);
   set_variable(environment, HQL_RUN_LAUNCHER, launcher);
+  set_variable(environment, HQL_RUN_ALLOW_RESET, allows_reset_ ? "1" : "");
   if (is_check) set_variable(environment, "HQL_LOG_LEVEL", "error");  // no warning for each plain file
   return environment;
 }

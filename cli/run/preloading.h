@@ -29,6 +29,7 @@ class Preloading {
 
  private:
   WithheldSecrets secrets_;
+  bool allows_reset_ = false;
   std::string library_;
   std::string link_folder_;  // LD_PRELOAD cannot hold a path with a space or a colon; then it names a link in here
 };

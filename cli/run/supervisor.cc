@@ -38,6 +38,7 @@ Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const 
       signals_(take_over_signals()),
       node_(parsed, data_dir),
       guard_(parsed, paths, data_dir),
+      resetter_(parsed, paths, data_dir, guard_),
       distant_reads_(parsed, data_dir),
       asker_(base::ThreadLane::start("hql-ask")) {}
 
@@ -116,6 +117,7 @@ void Supervisor::check_same_node() {
 void Supervisor::turn_guard() {
   check_same_node();
   if (guard_.read_events()) update_guard(list_databases(data_dir_, paths_, cursor_));
+  if (!ending_) check(resetter_.reset_deleted());
   if (answer_ == nullptr && base::now() >= ask_at_) answer_ = ask_node();
   const auto listing = answer_ != nullptr ? answer_->poll() : std::nullopt;
   if (!listing || ending_) return;
@@ -157,11 +159,13 @@ std::optional<Names> Supervisor::await_quorum(const Question& question) {
   return std::nullopt;
 }
 
-void Supervisor::guard_paths(const Names& existing) {
+void Supervisor::guard_paths(Names existing) {
+  if (!guards_) check(resetter_.start(existing));
+  if (ending_) return;
   if (!guards_ && existing.empty())
     if (const auto identity = read_identity(base::posix_env(), data_dir_ + "/id")) empty_node_ = identity->incarnation;
   guard_.make_all_due();
-  update_guard(DatabaseListing{existing});
+  update_guard(DatabaseListing{std::move(existing)});
   guards_ = true;
 }
 
@@ -194,6 +198,7 @@ void Supervisor::serve_program(base::Micros quiet_since) {
     const auto adoptable = guard_.note_use(note.path);
     if (!adoptable) check(adoptable.error());
     if (adoptable && *adoptable) adopt(**adoptable);
+    if (note.awaits_reset && !ending_) check(resetter_.prepare_use(note.path));
   }
   for (const MappedPath& mapped : guard_.take_templates(quiet_since)) adopt(mapped);
 }
@@ -223,6 +228,8 @@ void Supervisor::look_again() {
     if (const auto existing = existing_of(data_dir_, paths_)) guard_paths(*existing);
   if (!ending_) turn_guard();
   if (!ending_) serve_program(base::now());
+  if (!ending_) check(resetter_.finish());
+  answer_ = nullptr;  // it may be older than a drop of that step
   guard_.report_reads(base::now(), 0);
   if (!ending_ && stop_signal_ == 0) distant_reads_.finish();
 }
@@ -236,9 +243,11 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   if (!started) return ending_of(started.error());
   child.pid = *started;
   running_.push_back(&child);
+  if (running_.size() == 1) resetter_.set_lock(lock);
   wait_for(child, lock);
   if (child.ending && guards_ && running_.size() == 1) look_again();
   running_.pop_back();
+  if (running_.empty()) resetter_.set_lock(nullptr);
   if (!child.ending && stop_signal_ != 0 && !ending_) ending_ = Ending{128 + stop_signal_, stop_signal_};
   if (ending_) return std::nullopt;
   if (lock == nullptr && running_.empty() && node_.pid() != 0 && own_children().size() > 1)

@@ -19,6 +19,7 @@
 #include "cli/run/node_keeper.h"
 #include "cli/run/path_guard.h"
 #include "cli/run/program_notes.h"
+#include "cli/run/reset.h"
 
 namespace cli {
 
@@ -40,7 +41,7 @@ class Supervisor {
   // Asks until there is an answer, without a limit, and says what it waits for. The default: which of the mapped databases exist.
   std::optional<Names> await_quorum(const Question& question = {});
   // From now on the paths are guarded. `existing`: from await_quorum().
-  void guard_paths(const Names& existing);
+  void guard_paths(Names existing);
   // Waits until a process may run under the lock, or it is lost. Says `waiting` if that takes long.
   void await_lock(const ClusterLock& lock, const std::string& waiting);
   // Runs a process to its end. Nothing: the launcher must end, or the process was stopped because `lock` was not confirmed.
@@ -81,6 +82,7 @@ class Supervisor {
   const Descriptor signals_;
   NodeKeeper node_;
   PathGuard guard_;
+  Resetter resetter_;
   ProgramNotes notes_;
   DistantReads distant_reads_;
   bool guards_ = false;

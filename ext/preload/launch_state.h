@@ -13,4 +13,7 @@ enum LaunchState {
 #ifndef __cplusplus
 // The sum of those that hold.
 __attribute__((visibility("default"))) int hiqlite_launch_state(void);
+// Returns whether the launcher has --allow-reset. If so, and `path` is not null, it waits until the launcher has dealt with that missing or
+// empty file. vfs/mapped/mapped_open.cc calls it.
+__attribute__((visibility("default"))) int hiqlite_ask_for_reset(const char* path);
 #endif

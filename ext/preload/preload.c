@@ -1,5 +1,5 @@
 // libhiqlite-preload.so, which `hiqlite run` puts into LD_PRELOAD. It finds every copy of SQLite in the process, at its start and after each
-// dlopen(), and gives it a stand-in (stand_in.h). It exports only dlopen, and the function of launch_state.h. Any thread.
+// dlopen(), and gives it a stand-in (stand_in.h). It exports only dlopen, and the functions of launch_state.h. Any thread.
 //
 // It holds no mutex of its own while it calls the dynamic loader: a constructor may call dlopen() with the loader's lock held.
 #include <dlfcn.h>

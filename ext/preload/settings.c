@@ -15,6 +15,8 @@
 #include <sys/un.h>
 #include <unistd.h>
 
+#include "ext/preload/launch_state.h"
+
 #define TOLD_MAX 509       // a prime
 #define WARNINGS_MAX 100   // a program may create a new file for every request
 #define PAGE_SIZE_MIN 512  // the size of a SQLite file is a multiple; that of a placeholder is not
@@ -29,6 +31,7 @@ static char secret[64];
 static int launcher_is_root;
 static int is_quiet;
 static int no_functions;
+static int allows_reset;
 static atomic_int warnings;
 static atomic_ullong told[TOLD_MAX];
 
@@ -48,6 +51,8 @@ int read_settings(void) {
   const char* const level = secure_getenv("HQL_LOG_LEVEL");
   is_quiet = level != NULL && (strcmp(level, "error") == 0 || strcmp(level, "off") == 0);
   no_functions = secure_getenv(HQL_RUN_NO_FUNCTIONS) != NULL;
+  const char* const given_reset = secure_getenv(HQL_RUN_ALLOW_RESET);
+  allows_reset = given_reset != NULL && given_reset[0] == '1' && secret[0] != '\0';
   sql = strdup(given_sql);
   files = strdup(given_files);
   patterns = strdup(given_patterns != NULL ? given_patterns : "");
@@ -87,6 +92,17 @@ const char* uri_parameter(const char* filename, const char* key) {
   return NULL;
 }
 
+// As base::shell_word(). `out` has room for PATH_MAX bytes; a longer word is cut off.
+static const char* shell_word(const char* text, char* out) {
+  if (text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,/:=@%")] == '\0')
+    return text;
+  char* end = stpcpy(out, "'");
+  for (; *text != '\0' && end < out + PATH_MAX - sizeof "'\\'''"; ++text)
+    end = *text == '\'' ? stpcpy(end, "'\\''") : mempcpy(end, text, 1);
+  memcpy(end, "'", sizeof "'");
+  return out;
+}
+
 // With vfs=unix the program says that it means a plain file. Deno has files of its own in ~/.cache.
 void warn_of_plain_file(const char* filename) {
   if (uri_parameter(filename, "vfs") != NULL) return;
@@ -94,9 +110,10 @@ void warn_of_plain_file(const char* filename) {
   if (is_quiet || strstr(filename, "/.cache/") != NULL || atomic_exchange(slot_of(key), key) == key ||
       atomic_fetch_add(&warnings, 1) >= WARNINGS_MAX)
     return;
+  char word[PATH_MAX];
   dprintf(STDERR_FILENO,
           "hiqlite: %s was opened as a plain file, which is not replicated; `hiqlite run --db %s` replicates it\n",
-          filename, filename);
+          filename, shell_word(filename, word));
 }
 
 static int is_plain_file(const char* path) {
@@ -118,6 +135,13 @@ static void send_note(const char* const fields[kNoteFields], int waits) {
   close(fd);
 }
 
+int hiqlite_ask_for_reset(const char* path) {
+  const int errno_before = errno;
+  if (allows_reset && path != NULL) send_note((const char* const[kNoteFields]){secret, "", "", "", path, "1"}, 1);
+  errno = errno_before;
+  return allows_reset;
+}
+
 void tell_launcher(const char* library, int version, const char* problem, const char* path) {
   if (secret[0] == '\0') return;
   const int errno_before = errno;
@@ -128,7 +152,7 @@ void tell_launcher(const char* library, int version, const char* problem, const 
   const int waits = !is_check() && (is_plain_file(path) || (is_new && launcher_is_root && user != 0));
   char number[16];
   snprintf(number, sizeof number, "%d", version);
-  if (is_new || waits) send_note((const char* const[kNoteFields]){secret, library, number, problem, path}, waits);
+  if (is_new || waits) send_note((const char* const[kNoteFields]){secret, library, number, problem, path, ""}, waits);
   atomic_store(slot, key);
   errno = errno_before;
 }

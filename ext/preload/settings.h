@@ -8,6 +8,7 @@
 #define HQL_RUN_PATTERNS "HIQLITE_RUN_PATTERNS"  // the mapped patterns for fnmatch(), each with a newline behind it
 #define HQL_RUN_FENCE "HIQLITE_RUN_FENCE"        // the extension reads it (vfs/process/launcher_fence.h)
 #define HQL_RUN_NO_FUNCTIONS "HIQLITE_RUN_NO_FUNCTIONS"  // set: connections get no hql_* functions
+#define HQL_RUN_ALLOW_RESET "HIQLITE_RUN_ALLOW_RESET"    // "1": the launcher has --allow-reset
 #define HQL_RUN_LAUNCHER \
   "HIQLITE_RUN_LAUNCHER"  // the launcher's user id, its abstract socket and a secret, between spaces
 
@@ -19,6 +20,7 @@ enum NoteField {
   kNoteVersion,  // as sqlite3_libversion_number(); 0: unknown
   kNoteProblem,  // why the copy is not reached, and the remedy; or empty
   kNotePath,     // the database that it opens; empty: the copy was just found
+  kNoteReset,    // not empty: that file is missing or empty, and the process waits for the reset
   kNoteFields,
 };
 #define NOTE_SIZE_MAX 12288

@@ -35,6 +35,10 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
 // For a request with `plain`, inside a NodeUse. Returns a SQLite code.
 int open_mapped(const Opening& opening, sqlite3_file* file, int* out_flags);
 
+// Under `hiqlite run --allow-reset`: if the mapped `path` is missing or empty, waits until the launcher has reset its database.
+// Call it before the connection takes any lock.
+void await_reset(const std::string& path);
+
 // The state of a file that has no database yet.
 struct EmptyFile {
   Opening opening;

@@ -1,4 +1,5 @@
 // What the open of a mapped path does with that path (vfs/mapped/mapped_file.h).
+#include <dlfcn.h>
 #include <unistd.h>
 
 #include <filesystem>
@@ -8,15 +9,28 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/text/percent.h"
+#include "base/text/quoting.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/shim/last_error.h"
+#include "vfs/shim/shim_connection.h"
 
 namespace vfs {
 namespace {
 
 void warn_of_path(const std::string& text) { base::tell_once("hiqlite: " + text); }
+
+// Null: no launcher resets the databases of this process. The preload library has the function (ext/preload/launch_state.h).
+using AskForReset = int (*)(const char*);
+AskForReset reset_function() {
+  static const AskForReset function = [] {
+    const auto found = reinterpret_cast<AskForReset>(::dlsym(RTLD_DEFAULT, "hiqlite_ask_for_reset"));
+    return found != nullptr && found(nullptr) != 0 ? found : nullptr;
+  }();
+  return function;
+}
 
 // hql_import() leaves its original where it is, and programs rely on that.
 base::Status check_other_file(const Opening& opening) {
@@ -32,8 +46,8 @@ base::Status check_other_file(const Opening& opening) {
       base::Code::kExists,
       path + " exists and is not replicated; " +
           (exists ? "the database " + opening.name + " would hide it. Move it away if its data is there; else " : "") +
-          "SELECT hql_import('" + path + "', '" + opening.name + "') adopts a copy, or open it as file:" + path +
-          "?vfs=unix");
+          "SELECT hql_import(" + base::sql_text(path) + ", '" + opening.name +
+          "') adopts a copy, or open it as file:" + base::encode_percent(path, "/") + "?vfs=unix");
 }
 
 // The database works without a placeholder, for example where the folder is read-only.
@@ -41,6 +55,8 @@ void mark_path(const Opening& opening, AtPath kind) {
   const std::string& path = opening.request.plain;
   const AtPath found = look_at(path);
   if (found == kind || found == AtPath::kPlaceholder || found == AtPath::kOther) return;
+  // A placeholder from here would hide a deletion from the launcher.
+  if (kind == AtPath::kPlaceholder && is_missing(found) && reset_function() != nullptr) return await_reset(path);
   const std::string& data_dir = opening.node->binding().data_dir;
   const PathRecord record(data_dir);
   if (const auto other = opening.request.literal ? std::nullopt : record.other_path(opening.name, path))
@@ -65,6 +81,7 @@ bool is_folder(const std::filesystem::path& path) {
 base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flags) {
   const OpenRequest& request = opening.request;
   if (!request.refused.empty()) return open_managed(opening, file, out_flags);  // says why not
+  await_reset(request.plain);
   const AtPath found = look_at(request.plain);
   if (found == AtPath::kOther && is_folder(request.plain))
     return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
@@ -74,7 +91,9 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
   if (missing && !request.may_create) return open_managed(opening, file, out_flags);  // says why not
   if (exists) {
     HQL_ASSIGN(was_replaced, renew_copy(request.plain, opening.name, opening.node->binding().data_dir));
-    if (was_replaced) warn_of_path(replacement_warning(request.plain, opening.name));
+    if (was_replaced)
+      warn_of_path(
+          replacement_warning(request.plain, opening.name, base::data_dir_option(opening.node->binding().data_dir)));
   }
   const auto origin =
       missing && request.of_pattern && found == AtPath::kPlaceholder ? read_placeholder(request.plain) : std::nullopt;
@@ -99,8 +118,13 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
 
 }  // namespace
 
+void await_reset(const std::string& path) {
+  if (const AskForReset ask = reset_function(); ask != nullptr && is_missing(look_at(path))) ask(path.c_str());
+}
+
 base::Status open_with_placeholder(const Opening& opening, sqlite3_file* file, int* out_flags) {
   HQL_TRY(open_managed(opening, file, out_flags));
+  if (reset_function() != nullptr) connection_of(file)->resettable_path = opening.request.plain;
   mark_path(opening, AtPath::kPlaceholder);
   return {};
 }

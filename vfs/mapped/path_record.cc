@@ -99,9 +99,10 @@ std::string PathRecord::present_state(bool is_marked) const {
   return (is_marked ? "1," : "0,") + stamp_of(mark_file());
 }
 
-std::string PathRecord::recorded_state(const std::string& database, const std::string& path) const {
+std::string PathRecord::recorded_state(const std::string& kind, const std::string& database,
+                                       const std::string& path) const {
   std::string state;
-  for (const std::string& value : values("original", database))
+  for (const std::string& value : values(kind, database))
     if (value.rfind(' ') == path.size() && value.starts_with(path)) state = value.substr(path.size() + 1);
   return state;
 }
@@ -111,7 +112,7 @@ void PathRecord::set_originals(const std::vector<Placeholder>& placeholders, boo
   const std::string state = present_state(are_marked);
   std::string lines;
   for (const auto& [database, path] : placeholders)
-    if (recorded_state(database, path) != state) lines += original_line(database, path, state);
+    if (recorded_state("original", database, path) != state) lines += original_line(database, path, state);
   if (!lines.empty()) append(lines);
 }
 
@@ -121,9 +122,23 @@ void PathRecord::set_new_original(const Placeholder& placeholder, bool is_marked
 
 std::optional<bool> PathRecord::had_original(const std::string& database, const std::string& path) const {
   if (!is_original(mark_file())) return false;
-  const std::string state = recorded_state(database, path);
+  const std::string state = recorded_state("original", database, path);
   if (!state.ends_with("," + stamp_of(mark_file()))) return std::nullopt;
   return state.starts_with('1');
+}
+
+void PathRecord::set_left(const std::vector<Left>& all) const {
+  std::string lines;
+  for (const Left& left : all)
+    if (!was_left_in(left))
+      lines += "left " + left.placeholder.database + " " + base::encode_percent(left.placeholder.path, "/") + " " +
+               left.state + "," + stamp_of(mark_file()) + "\n";
+  if (!lines.empty()) append(lines);
+}
+
+bool PathRecord::was_left_in(const Left& left) const {
+  return recorded_state("left", left.placeholder.database, left.placeholder.path) ==
+         left.state + "," + stamp_of(mark_file());
 }
 
 std::optional<std::string> PathRecord::other_path(const std::string& database, const std::string& path) const {

@@ -1,5 +1,5 @@
 // PathRecord: what a node remembers of the files outside its directory, in <data_dir>/paths (docs/internals/formats.md, "Mapped paths").
-// It decides only between an error, a warning and nothing, so a line that cannot be written is no error. Any process and thread.
+// A missing line never costs data, so a line that cannot be written is no error. Any process and thread.
 #pragma once
 
 #include <optional>
@@ -41,6 +41,15 @@ class PathRecord {
   // False also where a copy of the data directory would not be noticed.
   [[nodiscard]] std::optional<bool> had_original(const std::string& database, const std::string& path) const;
 
+  // A placeholder at the end of a run with --allow-reset. `state`: one word for its folder and its database.
+  struct Left {
+    Placeholder placeholder;
+    std::string state;
+  };
+  void set_left(const std::vector<Left>& all) const;
+  // Whether that was set last, and the data directory was not copied or restored since.
+  [[nodiscard]] bool was_left_in(const Left& left) const;
+
  private:
   [[nodiscard]] std::string file() const { return data_dir_ + "/paths"; }
   // Empty. A start writes it anew if it is a copy, so that it gets another stamp.
@@ -48,9 +57,10 @@ class PathRecord {
   void append(const std::string& line) const;
   // What follows these two words in the lines that begin with them.
   [[nodiscard]] std::vector<std::string> values(const std::string& kind, const std::string& database) const;
-  // The last word of an `original` line: of a new one, and of the last one for that path ("": there is none).
+  // The last word of a new `original` line, and of the last line of that kind for that path ("": there is none).
   [[nodiscard]] std::string present_state(bool is_marked) const;
-  [[nodiscard]] std::string recorded_state(const std::string& database, const std::string& path) const;
+  [[nodiscard]] std::string recorded_state(const std::string& kind, const std::string& database,
+                                           const std::string& path) const;
 
   const std::string data_dir_;
 };

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
@@ -68,14 +69,14 @@ int rename_to_free(const std::string& from, const std::string& to) {
 
 std::string_view spare_prefix(AtPath found, AtPath kind) {
   if (kind == AtPath::kReserved) return kSpareReservationPrefix;
-  return found == AtPath::kNothing || found == AtPath::kEmpty ? kSparePrefix : kSpareRenewalPrefix;
+  return is_missing(found) ? kSparePrefix : kSpareRenewalPrefix;
 }
 
 // kExists: `found` is kNothing, and somebody else was faster.
 base::Status replace(const std::string& path, AtPath found, AtPath kind, const std::string& database,
-                     const std::string& data_dir, mode_t mode) {
+                     const std::string& data_dir, mode_t mode, std::string_view prefix) {
   if (struct stat info{}; ::stat(path.c_str(), &info) == 0) mode = info.st_mode & 0777;
-  std::string spare = path.substr(0, path.rfind('/') + 1) + std::string(spare_prefix(found, kind)) + "XXXXXX";
+  std::string spare = path.substr(0, path.rfind('/') + 1) + std::string(prefix) + "XXXXXX";
   HQL_TRY(write_spare(spare, placeholder_text(kind, database, data_dir), mode, path));
   const bool is_marked = is_original(spare);
   const int rc = found == AtPath::kNothing ? rename_to_free(spare, path) : std::rename(spare.c_str(), path.c_str());
@@ -89,6 +90,15 @@ base::Status replace(const std::string& path, AtPath found, AtPath kind, const s
   return put;
 }
 
+bool has_text(AtPath found) { return found == AtPath::kPlaceholder || found == AtPath::kReserved; }
+
+void signal_excuse(const std::string& path) {
+  const int fd = has_text(look_at(path)) ? ::open(path.c_str(), O_RDONLY | O_CLOEXEC) : -1;
+  if (fd < 0) return;
+  if (struct stat info{}; ::fstat(fd, &info) == 0) ::fchmod(fd, info.st_mode & 07777);
+  ::close(fd);
+}
+
 }  // namespace
 
 AtPath look_at(const std::string& path) {
@@ -100,13 +110,20 @@ AtPath look_at(const std::string& path) {
   return info.st_size == kPlaceholderSize ? AtPath::kPlaceholder : AtPath::kOther;
 }
 
+// A launcher knows an excuse by the order of its events, so those of two processes must not mix.
+FolderLock lock_reads(const std::string& path) {
+  constexpr base::Micros kOtherReadWait = base::kSecond;
+  static std::atomic<base::Micros> patience{
+      kOtherReadWait};  // 0 after a wait in vain: a program may lock its folder for good
+  FolderLock lock(path.substr(0, path.rfind('/') + 1) + ".", patience);
+  if (lock.has_other_holder()) patience = 0;
+  return lock;
+}
+
 void excuse_read(const std::string& path) {
-  const AtPath found = look_at(path);
-  const int fd =
-      found == AtPath::kPlaceholder || found == AtPath::kReserved ? ::open(path.c_str(), O_RDONLY | O_CLOEXEC) : -1;
-  if (fd < 0) return;
-  if (struct stat info{}; ::fstat(fd, &info) == 0) ::fchmod(fd, info.st_mode & 07777);
-  ::close(fd);
+  if (!has_text(look_at(path))) return;
+  const FolderLock lock = lock_reads(path);
+  signal_excuse(path);
 }
 
 std::optional<Origin> parse_placeholder(std::string_view text) {
@@ -120,9 +137,10 @@ std::optional<Origin> parse_placeholder(std::string_view text) {
 }
 
 std::optional<Origin> read_placeholder(const std::string& path) {
+  const FolderLock lock = lock_reads(path);
   const auto bytes = base::read_file(base::posix_env(), path, kPlaceholderSize);
   auto origin = bytes ? parse_placeholder(base::text_of(*bytes)) : std::nullopt;
-  if (origin) excuse_read(path);
+  if (origin) signal_excuse(path);
   return origin;
 }
 
@@ -131,9 +149,17 @@ base::Status put_placeholder(const std::string& path, AtPath kind, const std::st
   const AtPath found = look_at(path);
   if (found == kind || found == AtPath::kPlaceholder) return {};
   if (found == AtPath::kOther) return base::make_error(base::Code::kExists, path + " is another file");
-  const base::Status put = replace(path, found, kind, database, data_dir, mode);
+  const base::Status put = replace(path, found, kind, database, data_dir, mode, spare_prefix(found, kind));
   const bool was_second = !put && put.error().code == base::Code::kExists && look_at(path) != AtPath::kNothing;
   return was_second ? put_placeholder(path, kind, database, data_dir, mode) : put;
+}
+
+base::Status put_placeholder_after_reset(const std::string& path, const std::string& database,
+                                         const std::string& data_dir) {
+  const AtPath found = look_at(path);
+  if (!is_missing(found)) return {};
+  const base::Status put = replace(path, found, AtPath::kPlaceholder, database, data_dir, 0644, kSpareResetPrefix);
+  return put || put.error().code == base::Code::kExists ? base::ok() : put;
 }
 
 base::Result<bool> renew_copy(const std::string& path, const std::string& database, const std::string& data_dir) {
@@ -149,13 +175,14 @@ base::Result<bool> renew_copy(const std::string& path, const std::string& databa
                                 ", which has no data. The database " + database +
                                 " is unchanged. Delete the file, and copy a database with VACUUM INTO");
   // In a read-only folder the copy stays, and is reported again.
-  static_cast<void>(replace(path, AtPath::kPlaceholder, AtPath::kPlaceholder, database, data_dir, 0));
+  static_cast<void>(
+      replace(path, AtPath::kPlaceholder, AtPath::kPlaceholder, database, data_dir, 0, kSpareRenewalPrefix));
   return had_original.has_value();
 }
 
-std::string replacement_warning(const std::string& path, const std::string& database) {
+std::string replacement_warning(const std::string& path, const std::string& database, const std::string& options) {
   return path + " was replaced by a copy of a placeholder. That has not changed the database " + database +
-         ", and is harmless after a deployment. A restore needs a SQLite file: hiqlite import [-c CONFIG] --db " +
+         ", and is harmless after a deployment. A restore needs a SQLite file: hiqlite import" + options + " --db " +
          database + " --replace FILE";
 }
 

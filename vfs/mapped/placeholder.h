@@ -13,6 +13,7 @@
 #include <string_view>
 
 #include "base/result.h"
+#include "vfs/mapped/folder_lock.h"
 
 namespace vfs {
 
@@ -26,13 +27,17 @@ enum class AtPath : std::uint8_t {
 
 // Follows links.
 AtPath look_at(const std::string& path);
+inline bool is_missing(AtPath found) { return found == AtPath::kNothing || found == AtPath::kEmpty; }
 // Tells `hiqlite run` that the last read of the placeholder was harmless. It sets the mode that the placeholder already has, while that is open
 // for reading. inotify reports those events, and neither chmod nor touch makes them.
 void excuse_read(const std::string& path);
+// Waits a moment for a read_placeholder() or excuse_read() of another process in the folder of `path`. None begins while the lock is held.
+FolderLock lock_reads(const std::string& path);
 // How the names of the files begin that put_placeholder() renames to the path.
 inline constexpr std::string_view kSparePrefix = ".hiqlite-";
 inline constexpr std::string_view kSpareReservationPrefix = ".hiqlite-reserved-";
 inline constexpr std::string_view kSpareRenewalPrefix = ".hiqlite-renewed-";  // replaces a reservation or a copy
+inline constexpr std::string_view kSpareResetPrefix = ".hiqlite-reset-";
 
 // What a placeholder stands for. A very long `data_dir` is cut off.
 struct Origin {
@@ -49,10 +54,14 @@ std::optional<Origin> read_placeholder(const std::string& path);
 // Root gives the file to the owner of the folder. kExists: another file is there. kIo, kPermission.
 base::Status put_placeholder(const std::string& path, AtPath kind, const std::string& database,
                              const std::string& data_dir, mode_t mode = 0644);
+// The same for a placeholder that `hiqlite run --allow-reset` puts back. Other launchers learn that no reset is due there.
+base::Status put_placeholder_after_reset(const std::string& path, const std::string& database,
+                                         const std::string& data_dir);
 // Turns a copy of a placeholder at `path` into an original, so that it is reported once. The database exists. Needs fallocate() (original.h).
 // True: the copy has replaced the placeholder that was put there. A deployment and a restore look alike, so the caller only warns.
 // False also for a copy at a new path, or beside a copy of `data_dir`. kExists: the placeholder of another database has replaced it.
 base::Result<bool> renew_copy(const std::string& path, const std::string& database, const std::string& data_dir);
-std::string replacement_warning(const std::string& path, const std::string& database);
+// `options`: those that name the node in a command.
+std::string replacement_warning(const std::string& path, const std::string& database, const std::string& options);
 
 }  // namespace vfs
