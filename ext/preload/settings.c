@@ -96,10 +96,13 @@ const char* uri_parameter(const char* filename, const char* key) {
 static const char* shell_word(const char* text, char* out) {
   if (text[strspn(text, "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,/:=@%")] == '\0')
     return text;
-  char* end = stpcpy(out, "'");
-  for (; *text != '\0' && end < out + PATH_MAX - sizeof "'\\'''"; ++text)
-    end = *text == '\'' ? stpcpy(end, "'\\''") : mempcpy(end, text, 1);
-  memcpy(end, "'", sizeof "'");
+  static const char kQuote[] = "'\\''";
+  char* end = out;
+  *end++ = '\'';
+  for (; *text != '\0' && end < out + PATH_MAX - sizeof kQuote - sizeof "'"; ++text)
+    end = *text == '\'' ? mempcpy(end, kQuote, sizeof kQuote - 1) : mempcpy(end, text, 1);
+  *end++ = '\'';
+  *end = '\0';
   return out;
 }
 

@@ -91,6 +91,16 @@ def advised_options(workspace):
         assert os.stat(machine.path(ODD + "/node.toml")).st_mode & 0o777 == 0o600
 
 
+def advice_of_the_node(workspace):
+    with Machine(workspace) as machine:
+        machine.options = ["--data-dir", ODD]
+        machine.sql(FILL)
+        machine.write(ODD + "/db/app.db", "damaged" * 1000)
+        said = machine.run("true", code=None).stderr
+        follow(machine, said, r"`(hiqlite rebuild .*?)`")
+        assert machine.sql(ROWS) == ["old"]
+
+
 def launchers_read_no_placeholder(workspace):
     """Each launcher reads the placeholder when it starts. The others must not advise a backup command for that."""
     with Machine(workspace) as machine:
@@ -103,4 +113,5 @@ def launchers_read_no_placeholder(workspace):
 
 
 README, *OTHERS = (named(f"advice_with_{setup}", advice_of_the_launcher, setup) for setup in SETUPS)
-SCENES = scenes(README, slow=(*OTHERS, exec_starts_only_on_request, advised_options, launchers_read_no_placeholder))
+SCENES = scenes(README, slow=(*OTHERS, exec_starts_only_on_request, advised_options, advice_of_the_node,
+                              launchers_read_no_placeholder))

@@ -128,6 +128,17 @@ def needs_the_option(workspace):
         assert "--no-create" in machine.run("true", options=[*RESET, "--no-create"], code=2).stderr
 
 
+def failed_reset_ends_the_program(workspace):
+    """The program's own transaction keeps the write lock."""
+    program = ("import os, sqlite3; db = sqlite3.connect('app.db'); db.execute('BEGIN IMMEDIATE'); os.remove('app.db'); "
+               "print(sqlite3.connect('app.db').execute('SELECT * FROM t').fetchall(), flush=True)")
+    with Machine(workspace) as machine:
+        machine.sql(FILL)
+        done = machine.run(PYTHON, "-c", program, options=RESET, code=None, HQL_COMMIT_TIMEOUT_MS="3000")
+        assert "the reset of the database app.db has failed" in done.stderr and not done.stdout, done
+        assert machine.sql(ROWS, options=RESET) == ["old"]
+
+
 def servers_go_on(workspace):
     """One has the same path, and one is on another node. A new machine has no file, and resets nothing."""
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
@@ -148,4 +159,4 @@ def servers_go_on(workspace):
 
 SCENES = scenes(next_statement_sees_it_empty, needs_the_option,
                 slow=(emptied_file_stays_open, deletion_as_program_and_as_init, files_of_a_pattern, deletion_between_runs, look_alikes_between_runs,
-                      look_alikes_while_running, servers_go_on))
+                      look_alikes_while_running, failed_reset_ends_the_program, servers_go_on))
