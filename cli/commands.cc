@@ -174,6 +174,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
          "print the rows as a JSON array of objects; for several statements, what hql_batch() returns"},
         {"--csv", nullptr, nullptr, "print the rows as CSV"},
         {"--header", nullptr, nullptr, "print the column names first"},
+        {"--start", nullptr, nullptr, "if the node does not run, run it until the SQL has ended"},
         {"--", nullptr, nullptr, "no options follow: for parameters that begin with -"},
         {"PARAMETER", nullptr, nullptr, "for ?1, ?2, ...: 1, 2.5, NULL, 'text' and x'00ff' as in SQL, else a text"},
         {"--timeout", nullptr, "MS", "how long to wait; default: commit_timeout_ms"}},

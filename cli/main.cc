@@ -10,6 +10,7 @@
 #include "base/os/output.h"
 #include "base/version.h"
 #include "cli/command.h"
+#include "cli/run/mapped_path.h"
 #include "exec/extensions.h"
 #include "node/config/config_value.h"
 #include "server/mark.h"
@@ -196,10 +197,29 @@ long Parsed::number(const std::string& name, long fallback, long low, long high)
   return value;
 }
 
+namespace {
+
+// Of load_config().
+std::string& node_options() {
+  static std::string options;
+  return options;
+}
+
+// Code below the command line does not know how the user has named the node.
+std::string with_node_options(std::string text) {
+  for (const std::string_view advice : {"start it with `hiqlite serve", "; hiqlite backup --list"})
+    if (const std::size_t at = text.rfind(advice); at != std::string::npos)
+      text.insert(at + advice.size(), node_options());
+  return text;
+}
+
+}  // namespace
+
 int report(const base::Error& error) {
   // SQLite's own errors are printed with their code at the end, as sqlite3 does.
   const std::string code = error.sqlite_code != 0 ? " (" + std::to_string(error.sqlite_code) + ")" : "";
-  print_message(base::to_string(error) + code);
+  const std::string text = base::to_string(error);
+  print_message((error.code == base::Code::kSql ? text : with_node_options(text)) + code);
   return exit_code(error.code);
 }
 
@@ -222,6 +242,7 @@ void warn_of_embedded_node(const Parsed& parsed, const node::Config& config) {
 
 base::Result<node::Config> load_config(const Parsed& parsed) {
   if (parsed.has("data-dir")) ::setenv("HQL_DATA_DIR", parsed.get("data-dir").c_str(), 1);
+  node_options() = config_option(parsed);
   const std::string name = parsed.command->name;
   const bool runs = name == "serve" || name == "join" || name == "check-config";
   const bool needs_secrets =

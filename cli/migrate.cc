@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "cli/command.h"
 #include "cli/host.h"
+#include "cli/run/reset.h"
 #include "exec/connection.h"
 #include "server/start/protection.h"
 
@@ -36,6 +37,7 @@ int run_migrate(const Parsed& parsed) {
   // hql_migrate() writes its warnings to the log.
   if (base::parse_level(config->log_level) > base::Level::kWarn) ::setenv("HQL_LOG_LEVEL", "warn", 1);
   const long timeout_ms = parsed.has("timeout") ? parsed.number("timeout", 0, 1, kTimeoutMsMax) : 0;
+  wait_for_resets(config->data_dir);
   server::declare_starter(server::Starter::kAutomatic);
   const auto host = open_host();
   if (!host) return failed(host.error());

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/text/quoting.h"
 #include "node/cluster/formation.h"
 #include "node/storage/held_data.h"
 
@@ -115,7 +116,8 @@ std::string StatusBoard::not_formed() const {
   if (!bootstrap_.knows_cluster() && site_.config.embedded())
     return members_.alone() ? "this new node waits a moment for a call from a cluster that lists it; try again"
                             : "this node has begun to join a cluster, and waits for its members: start them. If they "
-                              "are permanently lost, run `hiqlite bootstrap --force`";
+                              "are permanently lost, run `hiqlite bootstrap --force" +
+                                  base::data_dir_option(site_.config.data_dir) + "`";
   const bool founds =
       bootstrap_.belongs() && driver_.has_core() && driver_.core().status().configuration.is_voter(site_.self);
   if (bootstrap_.knows_cluster() && !founds)

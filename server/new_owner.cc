@@ -19,6 +19,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
+#include "base/text/quoting.h"
 #include "server/mark.h"
 #include "server/start/protection.h"
 
@@ -98,11 +99,12 @@ class OwnerClient final : public client::SocketClient {
     if (const std::string why = program_.empty() ? "" : why_no_replacement(place_); !why.empty())
       return base::make_error(base::Code::kNotStarted, "the process that owned the node of " + place_.data_dir +
                                                            " has gone, and nothing was written; " + why);
-    return base::make_error(base::Code::kNotStarted,
-                            "the process that owned the node of " + place_.data_dir +
-                                " has gone, and no other one answers; start `hiqlite serve" +
-                                (place_.config.empty() || place_.config[0] == '{' ? "" : " -c " + place_.config) +
-                                "`, then go on; nothing was written");
+    return base::make_error(
+        base::Code::kNotStarted,
+        "the process that owned the node of " + place_.data_dir +
+            " has gone, and no other one answers; start `hiqlite serve" +
+            (place_.config.empty() || place_.config[0] == '{' ? "" : " -c " + base::shell_word(place_.config)) +
+            base::data_dir_option(place_.data_dir) + "`, then go on; nothing was written");
   }
 
  private:

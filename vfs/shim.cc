@@ -10,6 +10,7 @@
 
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
+#include "base/text/quoting.h"
 #include "vfs/boundary.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/mapped/mappings.h"
@@ -93,7 +94,8 @@ base::Result<std::string> past_file(BoundNode& node, const std::string& name, co
   return base::make_error(base::Code::kRefused, "at=" + at +
                                                     ": only the process that runs the node supports point-in-time "
                                                     "reads (at=); here `hiqlite restore -o FILE --time " +
-                                                    at + "` writes a file to read");
+                                                    base::shell_word(at) + " --db " + name +
+                                                    " -c CONFIG` writes a file to read");
 }
 
 base::Result<std::string> path_for(const OpenRequest& request) {

@@ -7,6 +7,7 @@
 #include <nlohmann/json.hpp>
 
 #include "cli/command.h"
+#include "cli/run/mapped_path.h"
 #include "net/peer/call.h"
 #include "server/join/call_service.h"
 #include "server/start/saved_settings.h"
@@ -96,11 +97,11 @@ base::Status rotate_raft(const node::Config& config) {
   return {};
 }
 
-base::Status rotate_api(const node::Config& config) {
+base::Status rotate_api(const Parsed& parsed, const node::Config& config) {
   const Rotation rotation = rotation_of("secret_api", config.secret_api, config.secret_api_previous);
   HQL_TRY(spread_secret(config, rotation));
-  tell_user(
-      "all nodes accept this new secret_api and the old one. When your clients have it, run `hiqlite secret --finish`");
+  tell_user("all nodes accept this new secret_api and the old one. When your clients have it, run `hiqlite secret" +
+            config_option(parsed) + " --finish`");
   std::puts(rotation.new_value.c_str());
   return {};
 }
@@ -125,8 +126,9 @@ int run_secret(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if ((which == "raft" ? config->secret_raft : config->secret_api).empty())
-    return report(base::make_error(
-        Code::kConfig, "the node in " + config->data_dir + " has no such secret; `hiqlite token` gives it secrets"));
+    return report(base::make_error(Code::kConfig, "the node in " + config->data_dir +
+                                                      " has no such secret; `hiqlite token" + config_option(parsed) +
+                                                      "` gives it secrets"));
   if (which.empty() && !parsed.has("finish")) return std::puts(config->secret_api.c_str()) < 0 ? kFailed : kOk;
   if (!config->listens() || !config->raft_tls() ||
       !server::is_saved(*config, which == "raft" ? "secret_raft" : "secret_api"))
@@ -134,7 +136,7 @@ int run_secret(const Parsed& parsed) {
                                    "this secret is in the configuration or the environment; change it there, with its "
                                    "key *_previous (docs/operations/security.md, \"Rotate a secret\")"));
   const base::Status done = which == "raft"  ? rotate_raft(*config)
-                            : which == "api" ? rotate_api(*config)
+                            : which == "api" ? rotate_api(parsed, *config)
                                              : finish_api(*config);
   return done ? kOk : report(done.error());
 }

@@ -11,6 +11,7 @@
 #include "cli/command.h"
 #include "cli/join/own_address.h"
 #include "cli/node_files.h"
+#include "cli/run/mapped_path.h"
 #include "net/peer/handshake.h"
 #include "server/join/token.h"
 #include "server/mark.h"
@@ -76,7 +77,7 @@ base::Status check_is_lost(const node::Config& config, base::NodeId id) {
   for (const base::Json& member : status.value("members", base::Json::array()))
     is_member = is_member || member.value("id", std::uint64_t{0}) == id.value;
   if (id == config.node_id) return base::make_error(Code::kArgument, name + " is this node; ask another member");
-  if (!is_member) return base::make_error(Code::kArgument, name + " is no member; `hiqlite status` lists them");
+  if (!is_member) return base::make_error(Code::kArgument, name + " is no member; give the id of the lost node");
   return {};
 }
 
@@ -104,7 +105,7 @@ base::Status open_node(const Parsed& parsed, node::Config config) {
   HQL_TRY(server::write_saved_settings(config.data_dir, settings));
   tell_user("opening node " + std::to_string(config.node_id.value) + " to other machines at " +
             net::to_string(address) + (parsed.has("address") ? "" : " (--address chooses another)") +
-            ". It now has TLS and a login for HTTP, which `hiqlite secret` prints");
+            ". It now has TLS and a login for HTTP, which `hiqlite secret" + config_option(parsed) + "` prints");
   if (!config.given("sql_functions"))
     tell_user("programs under `hiqlite run` get no hql_* functions from now on; HQL_SQL_FUNCTIONS=true keeps them");
   return {};

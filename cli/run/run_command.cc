@@ -10,6 +10,7 @@
 
 #include "base/os/output.h"
 #include "base/os/posix_env.h"
+#include "base/text/quoting.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "cli/join/join_by_token.h"
@@ -172,7 +173,7 @@ class Launch {
         base::Code::kExists,
         mapped.given + " stays where it is, and the program cannot use it. If the database " + mapped.name +
             " already has the data that you want, move the file away. To replace its data, first run: hiqlite import" +
-            config_option(parsed_) + " --db " + mapped.name + " --replace " + mapped.given +
+            config_option(parsed_) + " --db " + mapped.name + " --replace " + base::shell_word(mapped.given) +
             ", and then move the file away");
   }
 
@@ -238,7 +239,7 @@ class Launch {
     if (!files) return succeeds(files.error());
     for (const MappedPath& mapped : *files)
       if (!succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0))) return false;
-    if (!succeeds(renew_copies(*files, *existing, data_dir_))) return false;
+    if (!succeeds(renew_copies(parsed_, *files, *existing, data_dir_))) return false;
     for (const MappedPath& mapped : *files)
       if (parsed_.has("import") && !mapped.is_member && existing->count(mapped.name) == 0 &&
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)

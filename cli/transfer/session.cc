@@ -7,6 +7,7 @@
 #include "base/text/error_text.h"
 #include "cli/host.h"
 #include "cli/progress_line.h"
+#include "cli/run/reset.h"
 #include "client/rpc/queries.h"
 #include "pages/tx.h"
 #include "server/http/copy_file.h"
@@ -66,6 +67,7 @@ int run_session(const Parsed& parsed, const std::function<base::Result<std::stri
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   warn_of_embedded_node(parsed, *config);
+  wait_for_resets(config->data_dir);
   server::declare_starter(server::Starter::kAutomatic);
   const auto host = open_host();
   if (!host) return report(host.error());

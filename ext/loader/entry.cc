@@ -12,6 +12,8 @@
 #include "base/mutex.h"
 #include "base/os/forked_mutex.h"
 #include "base/result.h"
+#include "base/text/percent.h"
+#include "base/text/quoting.h"
 #include "ext/functions/access.h"
 #include "ext/functions/functions.h"
 #include "ext/lifecycle.h"
@@ -38,10 +40,10 @@ int fail_load(char** message, const sqlite3_api_routines* api, const base::Error
 // Without this text nobody would notice that a program does not use the replicated database.
 void tell_unreplicated(const std::string& path) {
   const std::string name = path.substr(path.rfind('/') + 1);
-  tell("plain_file", path + " was opened as a plain file, which is not replicated. `hiqlite run --db " + path +
-                         "`, or SELECT hql_default_vfs(1, '" + name +
-                         "'), makes it mean a replicated database; if the file is meant, file:" + path +
-                         "?vfs=unix says so");
+  tell("plain_file", path + " was opened as a plain file, which is not replicated. `hiqlite run --db " +
+                         base::shell_word(path) + "`, or SELECT hql_default_vfs(1, " + base::sql_text(name) +
+                         "), makes it mean a replicated database; if the file is meant, file:" +
+                         base::encode_percent(path, "/") + "?vfs=unix says so");
 }
 
 // sqlite3_auto_extension() calls this for every connection that

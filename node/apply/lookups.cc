@@ -4,6 +4,8 @@
 #include <utility>
 #include <vector>
 
+#include "base/text/quoting.h"
+
 namespace node {
 namespace {
 
@@ -137,7 +139,8 @@ vfs::Presence Lookups::judge_files(const Ledger::Database& database, Asker asker
                                        "database " + database.name +
                                            " exists and awaits repair: its files are damaged or missing, and no other "
                                            "node can repair them. Stop the node and run `hiqlite rebuild " +
-                                           database.name + "`, or drop the database and restore a backup")};
+                                           database.name + base::data_dir_option(site_.config.data_dir) +
+                                           "`, or drop the database and restore a backup")};
 }
 
 void Lookups::ask_quorum(const QuestionPtr& question) {

@@ -69,7 +69,7 @@ std::string waits_for_data(const Site& site, const Bootstrap& bootstrap) {
   if (bootstrap.knows_cluster())
     return cause +
            ". This node joins the cluster of the others when that has a leader; try again. If its majority is "
-           "permanently lost, run `hiqlite bootstrap --force` on a node that still belongs to it";
+           "permanently lost, run `hiqlite bootstrap --force -c CONFIG` on a node that still belongs to it";
   return cause +
          ". No empty cluster is formed over it. Start the nodes that can read their data, and this node joins them. "
          "If there is none, " +

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/text/quoting.h"
 #include "node/storage/own_files.h"
 
 namespace node {
@@ -63,9 +64,10 @@ base::Result<HeldData> find_held_data(base::Env& env, const std::string& dir, co
 }
 
 std::string recovery_steps(const std::string& databases) {
-  return "run `hiqlite bootstrap --force --yes` on one node, which forms an empty cluster, and import each database "
-         "on the node with the newest data: SELECT hql_import('" +
-         databases + "/NAME', 'NAME'); see docs/operations/disaster-recovery.md";
+  return "run `hiqlite bootstrap --force --yes -c CONFIG` on one node, which forms an empty cluster, and import each "
+         "database "
+         "on the node with the newest data: SELECT hql_import(" +
+         base::sql_text(databases + "/NAME") + ", 'NAME'); see docs/operations/disaster-recovery.md";
 }
 
 std::string if_all_logs_are_damaged() {

@@ -22,6 +22,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
 #include "base/text/integer.h"
+#include "base/text/quoting.h"
 #include "node/storage/own_files.h"
 
 namespace server {
@@ -95,7 +96,8 @@ base::Error of_another_user(const std::string& data_dir, const std::string& what
                          " \"" + data_dir + "\" " + what + " " + user_name(user) + ", and this process runs as " +
                              user_name(::geteuid()) +
                              ": start it as the owner, give it a directory inside of this one, "
-                             "or change the owner (chown -R)");
+                             "or change the owner: chown -R " +
+                             std::to_string(::geteuid()) + " " + base::shell_word(data_dir));
 }
 
 base::Error open_to_all(const std::string& data_dir) {

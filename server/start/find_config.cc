@@ -11,6 +11,7 @@
 
 #include "base/log.h"
 #include "base/os/posix_env.h"
+#include "base/text/quoting.h"
 #include "node/config/config_text.h"
 #include "node/config/config_variables.h"
 #include "server/start/data_dir_place.h"
@@ -83,14 +84,11 @@ std::string place_path(const std::string& key, const std::string& written, const
 // `file` and its `text` are empty for a configuration that has no file.
 base::Status place_paths(const std::string& file, const std::string& text, node::Config& config,
                          std::vector<std::string>& warnings) {
-  const std::pair<const char*, std::string*> paths[] = {{"api_users_file", &config.api_users_file},
-                                                        {"backup_dir", &config.backup_dir},
- {"secrets_dir", &config.secrets_dir},
-                                                        {"tls_raft_key", &config.tls_raft_key},
-                                                        {"tls_raft_cert", &config.tls_raft_cert},
-                                                        {"tls_api_key", &config.tls_api_key},
-                                                        {"tls_api_cert", &config.tls_api_cert},
-                                                        {"tls_ca", &config.tls_ca}};
+  const std::pair<const char*, std::string*> paths[] = {
+      {"api_users_file", &config.api_users_file}, {"backup_dir", &config.backup_dir},
+      {"secrets_dir", &config.secrets_dir},       {"tls_raft_key", &config.tls_raft_key},
+      {"tls_raft_cert", &config.tls_raft_cert},   {"tls_api_key", &config.tls_api_key},
+      {"tls_api_cert", &config.tls_api_cert},     {"tls_ca", &config.tls_ca}};
   for (const auto& [key, path] : paths) *path = place_path(key, *path, file, config, warnings);
   for (std::string& path : config.extensions) path = place_path("extensions", path, file, config, warnings);
   if (const std::string kind = "file:"; config.backup_restore.starts_with(kind))
@@ -200,7 +198,8 @@ base::Result<node::Config> parse_text(const std::string& file, const std::string
   if (wanted == Secrets::kSpared || !has_files || config.rotating_secrets() == node::RotatingSecrets()) return config;
   const std::string secrets_file = place_path("secrets_file", config.secrets_file, file, config, unsaid);
   const auto places = std::make_shared<const SecretPlaces>(  // shared by the copies of the configuration
-      SecretPlaces{absolute_of(file), text, source, variables, absolute_of(secrets_file), absolute_of(config.secrets_dir), absolute_of(config.data_dir)});
+      SecretPlaces{absolute_of(file), text, source, variables, absolute_of(secrets_file),
+                   absolute_of(config.secrets_dir), absolute_of(config.data_dir)});
   config.reload_secrets = [places] { return reload_secrets(*places); };
   return config;
 }
@@ -258,7 +257,7 @@ void warn_of_readable_secrets(const node::Config& config) {
   struct stat info {};
   if (::stat(config.source.c_str(), &info) != 0 || (info.st_mode & S_IROTH) == 0) return;
   base::log_warn(config.source + " holds a secret, and its mode lets every user of this machine read it: chmod 600 " +
-                 config.source);
+                 base::shell_word(config.source));
 }
 
 }  // namespace server

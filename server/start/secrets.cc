@@ -8,6 +8,7 @@
 #include <variant>
 
 #include "base/os/posix_env.h"
+#include "base/text/quoting.h"
 #include "node/config/config_keys.h"
 #include "node/config/config_text.h"
 #include "node/config/config_variables.h"
@@ -29,7 +30,8 @@ base::Status check_mode(const std::string& path) {
   const bool own = info.st_uid == ::geteuid() && (info.st_uid != 0 || info.st_gid != 0);
   const mode_t others = own ? S_IRWXG | S_IRWXO : S_IWGRP | S_IRWXO;
   if ((info.st_mode & others) == 0) return {};
-  return wrong(path, "it holds secrets, and other users of this machine can read or change it: chmod 600 " + path);
+  return wrong(path, "it holds secrets, and other users of this machine can read or change it: chmod 600 " +
+                         base::shell_word(path));
 }
 
 base::Result<std::string> text_of(const std::string& path) {

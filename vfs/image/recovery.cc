@@ -40,10 +40,11 @@ bool lacks_descriptors(sqlite3* db, int code) {
 }
 
 base::Error foreign(const std::string& what) {
-  return base::make_error(base::Code::kForeignWrite,
-                          what +
-                              "; a member gets the database from its leader. On a single node, hql_import() adopts "
-                              "what is left under a new name, \"hiqlite rebuild\" rebuilds it from the log");
+  return base::make_error(
+      base::Code::kForeignWrite,
+      what +
+          "; a member gets the database from its leader. On a single node, hql_import() adopts "
+          "what is left under a new name, \"hiqlite rebuild NAME -c CONFIG\" rebuilds it from the log");
 }
 
 class Descriptor {

@@ -50,6 +50,7 @@ void copy_settings(const ShimConnection& from, ShimConnection& to) {
   to.activity.work().set_kind(from.activity.work().kind());
   to.writable = from.writable;
   to.opened_by = from.opened_by;
+  to.resettable_path = from.resettable_path;
   to.knows_only_sqlite = from.knows_only_sqlite;
   to.level = from.level;
   to.mode = from.mode;

@@ -10,6 +10,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
+#include "base/text/quoting.h"
 #include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/repair/file_ids.h"
@@ -86,9 +87,10 @@ base::Status check_not_overwritten(ShimConnection& connection) {
     const base::Status judged = ask_for_repair(*connection.database, connection.node->gate());
     if (recorded == read_version(connection.shm)) {
       if (!judged)
-        return base::make_error(base::Code::kBusy, connection.path +
-                                                       " was overwritten by another program, and awaits repair (" +
-                                                       judged.error().message + "); see `hiqlite status`");
+        return base::make_error(base::Code::kBusy,
+                                connection.path + " was overwritten by another program, and awaits repair (" +
+                                    judged.error().message + "); see `hiqlite status" +
+                                    base::data_dir_option(connection.node->binding().data_dir) + "`");
       connection.stale_version = recorded;
     }
   }

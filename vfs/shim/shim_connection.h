@@ -105,6 +105,7 @@ class ShimConnection final : public Connection {
   base::Micros busy_deadline = 0;
   const void* busy_invoker = nullptr;  // from SQLITE_FCNTL_BUSYHANDLER
 
+  std::string resettable_path;  // the mapped path, under `hiqlite run --allow-reset`
   OpenedBy opened_by = OpenedBy::kNodePath;
   bool writable = false;           // it was opened for writing
   bool knows_only_sqlite = false;  // by a literal mapping, or failed_commit=open

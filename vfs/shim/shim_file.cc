@@ -6,8 +6,10 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "base/text/quoting.h"
 #include "vfs/activity/activity_control.h"
 #include "vfs/boundary.h"
+#include "vfs/mapped/mapped_file.h"
 #include "vfs/process/child_file.h"
 #include "vfs/process/inherited_file.h"
 #include "vfs/process/moved_file.h"
@@ -90,7 +92,8 @@ int x_file_size(sqlite3_file* file, sqlite3_int64* size) noexcept {
     return report(
         &of(file),
         base::make_error(base::Code::kIo,
-                         of(file).path + " was emptied by another program, and awaits repair; see `hiqlite status`"));
+                         of(file).path + " was emptied by another program, and awaits repair; see `hiqlite status" +
+                             base::data_dir_option(of(file).node->binding().data_dir) + "`"));
   });
 }
 
@@ -214,6 +217,7 @@ int before_lock(ShimConnection& connection) {
 }
 
 int begin_read(ShimConnection& connection) {
+  if (!connection.resettable_path.empty()) await_reset(connection.resettable_path);
   connection.lock.begin_attempt();
   if (connection.activity.is_cancelled()) return report_cancel(connection);
   if (const int rc = before_lock(connection); rc != SQLITE_OK) return rc;

@@ -8,6 +8,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/placeholder.h"
+#include "base/text/quoting.h"
 #include "server/http/auth/passwords.h"
 
 namespace http {
@@ -72,7 +73,8 @@ void UsersFile::look() {
     wrong(path_ + " has hashed passwords, and libsodium, which checks them, is not installed (Debian: libsodium23)",
           "; who has one cannot log in");
   } else if (plain && (info.st_mode & S_IROTH) != 0 && tell_) {
-    tell_(path_ + " has passwords, and its mode lets every user of this machine read it: chmod 600 " + path_);
+    tell_(path_ + " has passwords, and its mode lets every user of this machine read it: chmod 600 " +
+          base::shell_word(path_));
   } else if (read_ && tell_) {
     tell_(path_ + " was reloaded: " + std::to_string(users_->size()) + " users");
   }

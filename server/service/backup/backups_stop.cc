@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/sqlite_handle.h"
+#include "base/text/quoting.h"
 #include "server/backup/cluster_data.h"
 #include "server/service/backup/backups.h"
 
@@ -90,7 +91,8 @@ base::Status Backups::end_stop(base::Micros deadline) {
                           "the node has stopped, but a restore from " + target.store().name() +
                               " may lack acknowledged writes: no complete full backup leads to them (" +
                               (why.empty() ? "the stop could not wait for one" : why) + "); keep data_dir \"" +
-                              site_.node.config().data_dir + "\", start the node again, and run hiqlite backup");
+                              site_.node.config().data_dir + "\", start the node again, and run hiqlite backup" +
+                              base::data_dir_option(site_.node.config().data_dir));
 }
 
 }  // namespace server

@@ -1,5 +1,5 @@
 // See ready_check.h. The answers are public, so they name no address, path or database.
-#include "cli/run/ready_check.h"
+#include "cli/ready/ready_check.h"
 
 #include <algorithm>
 #include <array>
