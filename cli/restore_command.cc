@@ -10,6 +10,7 @@
 #include <cstring>
 #include <filesystem>
 #include <system_error>
+#include <utility>
 
 #include "base/os/named_file.h"
 #include "base/os/posix_env.h"
@@ -21,6 +22,8 @@
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
 #include "exec/damage.h"
+#include "server/audit/operation.h"
+#include "server/audit/record.h"
 #include "server/backup/restore/hiqlite_source.h"
 #include "server/backup/restore/restorer.h"
 #include "server/backup/settings.h"
@@ -226,6 +229,18 @@ Status restore(const Parsed& parsed, const node::Config& config, const std::stri
   return done;
 }
 
+Status audited_restore(const Parsed& parsed, const node::Config& config, const std::string& out) {
+  audit::Entry entry{"restore"};
+  entry.with("command", "restore").with("database", parsed.get("db", config.filename_db)).with("file", out);
+  for (const char* const option : {"id", "from", "cluster", "time", "index"}) entry.with(option, parsed.get(option));
+  audit::Operation operation([&config](audit::Entry each) { audit::record(config, std::move(each)); },
+                             std::move(entry));
+  operation.start();
+  Status restored = restore(parsed, config, out);
+  operation.end_with(restored);
+  return restored;
+}
+
 }  // namespace
 
 int run_restore(const Parsed& parsed) {
@@ -239,7 +254,7 @@ int run_restore(const Parsed& parsed) {
     if (parsed.has("if-not-exists")) return kOk;
     return report(base::make_error(Code::kExists, "\"" + out + "\" exists; remove it, or give another name with -o"));
   }
-  const auto restored = restore(parsed, *config, base::follow_links(out));
+  const auto restored = (parsed.has("dry-run") ? restore : audited_restore)(parsed, *config, base::follow_links(out));
   return restored ? int{kOk} : report(restored.error());
 }
 

@@ -4,6 +4,7 @@ hql_library(server
     api_server.cc mark.cc new_owner.cc owned_node.cc
     activity/activity_routes.cc activity/attached_board.cc activity/cluster_activity.cc activity/node_activity.cc activity/rows.cc
     activity/process_state.cc activity/slow_log.cc api_server_routes.cc
+    audit/calls.cc audit/entry.cc audit/file.cc audit/limiter.cc audit/log.cc audit/members.cc audit/record.cc audit/requests.cc
     service/answers.cc service/attached_wal_writers.cc service/attached_writers.cc service/find_commit.cc
     service/kv_put.cc service/remote_service.cc service/service.cc
     service/shared_service.cc service/status_json.cc

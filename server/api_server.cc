@@ -9,6 +9,7 @@
 #include "base/os/posix_env.h"
 #include "net/address.h"
 #include "server/api/parameters.h"
+#include "server/audit/requests.h"
 #include "server/http/copy_file.h"
 #include "server/service/answers.h"
 #include "server/start/inputs.h"
@@ -112,6 +113,7 @@ void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {
   node::Node& node = service.node;
   http::Routes routes;
   routes.check_parameters = http::ParameterCheck();
+  routes.auditor = audit::make_auditor(service.audit, node.config());
   vitals_ = std::make_unique<http::Vitals>(node, *server_, service.warnings, maintenance);
   listeners_ = std::make_unique<http::Listeners>(node);
   hrana_ = std::make_unique<http::hrana::Api>(node, service.router);

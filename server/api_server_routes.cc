@@ -8,6 +8,7 @@
 #include "server/api/files/exports.h"
 #include "server/api/files/imports.h"
 #include "server/api_server.h"
+#include "server/audit/requests.h"
 #include "server/http/auth/session_routes.h"
 #include "server/http/reply.h"
 #include "server/service/backup/backup_routes.h"
@@ -77,11 +78,12 @@ std::vector<http::Route> ApiServer::route_table(const Service& service) {
   const auto libsql = [&](const char* action) { return bind_front(&http::hrana::Api::take, hrana_.get(), action); };
   const auto file = [&](auto* work) { return bind_front(&http::FileApi::take, files_.get(), work); };
   const auto listing = [&](auto list) { return bind_front(answer_listing, ref(service.activity), list); };
+  const auto cancel = bind_front(answer_cancel, ref(service.activity));
   const auto history = bind_front(&http::Vitals::history, vitals_.get());
   const auto topics = bind_front(&http::Listeners::take, &*listeners_);
   const auto feed = bind_front(http::answer_changes, ref(node_), ref(*feeds_));
   const http::Handler backup = backup_handler(service.backups);
-  // Method, path, permission, parameters, body limit, handler. Rows are tried in order, so SQL comes first.
+  // Method, path, permission, parameters, body limit, handler, action in the audit log. Rows are tried in order, so SQL comes first.
   std::vector<http::Route> rows = {
       {"POST", "/db[/{name}]/execute", asks(Op::kExecute), of_sql(), kLarge, rqlite(Action::kExecute)},
       {"POST", "/db[/{name}]/query", asks(Op::kQuery), of_sql(), kLarge, rqlite(Action::kQuery)},
@@ -100,12 +102,13 @@ std::vector<http::Route> ApiServer::route_table(const Service& service) {
       {"GET", "/db/{name}/v3", kAnyUser, of_hrana(), kSmall, http::hrana::answer_version},
       {"GET", "/db/{name}/v3-protobuf", kAnyUser, {}, kSmall, http::hrana::refuse_protobuf},
       {"POST", "/v3-protobuf/{rest...}", kAnyUser, {}, kLarge, http::hrana::refuse_protobuf},
-      {"GET", "/db[/{name}]/backup", asks(Op::kBackup), of_backup(), kSmall, file(http::answer_backup)},
-      {"GET", "/db[/{name}]/export", asks(Op::kQuery), of_export(), kSmall, file(http::answer_export)},
-      {"POST", "/db[/{name}]/export", asks(Op::kQuery), of_export(), kLarge, file(http::answer_export)},
-      {"POST", "/db[/{name}]/import", asks(Op::kExecute), of_import(), kFile, file(http::answer_import)},
-      {"POST", "/db[/{name}]/load", kAsksToLoad, of_load(), kFile, file(http::answer_load)},
-      {"POST", "/boot", kAsksToLoad, of_load(), kFile, file(http::answer_load)},
+      {"GET", "/db[/{name}]/backup", asks(Op::kBackup), of_backup(), kSmall, file(http::answer_backup), audit::kExport},
+      {"GET", "/db[/{name}]/export", asks(Op::kQuery), of_export(), kSmall, file(http::answer_export), audit::kExport},
+      {"POST", "/db[/{name}]/export", asks(Op::kQuery), of_export(), kLarge, file(http::answer_export), audit::kExport},
+      {"POST", "/db[/{name}]/import", asks(Op::kExecute), of_import(), kFile, file(http::answer_import),
+       audit::kImport},
+      {"POST", "/db[/{name}]/load", kAsksToLoad, of_load(), kFile, file(http::answer_load), audit::kImport},
+      {"POST", "/boot", kAsksToLoad, of_load(), kFile, file(http::answer_load), audit::kImport},
       {"GET", "/db/{rest...}", kAnyUser, {}, kSmall, refuse_database_path},
       {"POST", "/db/{rest...}", kAnyUser, {}, kLarge, refuse_database_path},
       {"GET", "/ping", kPublic, {}, kSmall, http::answer_ping},
@@ -122,12 +125,12 @@ std::vector<http::Route> ApiServer::route_table(const Service& service) {
       {"POST", "/leader", needs(Op::kTransfer), takes({"timeout"}), kSmall, admin(http::answer_transfer)},
       {"POST", "/snapshot", needs(Op::kSnapshot), {}, kSmall, admin(http::answer_snapshot)},
       {"POST", "/reap", needs(Op::kCompact), {}, kSmall, admin(http::answer_reap)},
-      {"DELETE", "/remove", needs(Op::kMember), takes({"timeout"}), kSmall, admin(http::answer_remove)},
+      {"DELETE", "/remove", needs(Op::kMember), takes({"timeout"}), kSmall, admin(http::answer_remove), audit::kRemove},
       {"POST", "/backup", needs(Op::kBackup), {}, kSmall, backup},
       {"GET", "/backup", needs(Op::kBackup), {}, kSmall, backup},
       {"GET", "/activity", asks(Op::kActivity), {}, kSmall, listing(&ClusterActivity::list_activity)},
       {"GET", "/slow_log", asks(Op::kSlowLog), {}, kSmall, listing(&ClusterActivity::list_slow)},
-      {"DELETE", "/activity/{id...}", asks(Op::kCancel), {}, kSmall, bind_front(answer_cancel, ref(service.activity))},
+      {"DELETE", "/activity/{id...}", asks(Op::kCancel), {}, kSmall, cancel, audit::kCancel},
       {"GET", "/topics/{topic...}", asks(Op::kListen), takes({"listener"}), kSmall, topics},
       {"GET", "/changes", asks(Op::kQuery), takes({"db", "tables", "from"}), kSmall, feed},
       {"POST", "/session", kAnyUser, {}, kSmall, bind_front(http::begin_session, ref(*server_))},

@@ -38,6 +38,7 @@
 #include "server/api/admin/vitals.h"
 #include "server/api/admin/warnings.h"
 #include "server/api_server.h"
+#include "server/audit/members.h"
 #include "server/mark.h"
 #include "server/new_owner.h"
 #include "server/service/answers.h"
@@ -145,8 +146,8 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] Service service() const {
     const auto api = [server = api_.get()] { return server->address(); };
-    return {*node_,        *router_,         *writers_,     *backups_,  api,
-            raft_trouble_, router_->watch(), api_->feeds(), *warnings_, *cluster_activity_};
+    return {*node_,           *router_,      *writers_,  *backups_,          api,   raft_trouble_,
+            router_->watch(), api_->feeds(), *warnings_, *cluster_activity_, audit_};
   }
   [[nodiscard]] http::Readings readings() const;
   void tell_vitals_without_http();
@@ -157,6 +158,7 @@ class RealNode final : public OwnedNode {
   void open_kv_file(const node::Config& config);
   Status serve_processes();
   void make_activity();
+  void make_audit_log(const node::Config& config);
   void end_use();
 
   const std::string data_dir_;
@@ -175,6 +177,7 @@ class RealNode final : public OwnedNode {
   int users_ GUARDED_BY(use_mutex_) = 0;               // threads inside use()
   std::unique_ptr<node::Node> node_;
   std::atomic<node::Node*> failing_{nullptr};  // the same as node_, for lanes whose task has thrown
+  audit::SharedLog audit_;
   std::unique_ptr<Certificates> certificates_;
   std::unique_ptr<net::TcpTransport> transport_;
   std::unique_ptr<vfs::Images> images_;
@@ -205,8 +208,10 @@ Status RealNode::listen(const node::Config& config) {
   // For a leader that is silent only the election timeout should count. A connection
   // that closes earlier would make the followers begin an election sooner.
   options.dead_time = std::max(options.dead_time, base::Micros{3} * config.election_timeout_ms * base::kMillisecond);
-  options.on_error = [node = node_.get()](const base::Error& error) {
+  options.on_error = [node = node_.get(), audit = audit_](const base::Error& error) {
     base::log_warn("net: " + error.message);
+    if (error.code == base::Code::kAuth)
+      audit->record({"node_login", {}, audit::Outcome::kFailed, {{"reason", error.message}}});
     // A peer that cannot be reached is shown as missing anyway. A peer
     // that is refused is something that the operator must repair.
     if (error.code != base::Code::kIo) node->peer_trouble(error);
@@ -294,6 +299,9 @@ Status RealNode::serve_processes() {
         [this](std::uint64_t client, base::ByteView request, net::LocalServer::Reply reply) {
           Service of_client = service();
           of_client.client = [this, client] { return activity_->client_of(client); };
+          of_client.actor = [this, client] {
+            return audit::local_process(server_->uid_of(client), server_->pid_of(client));
+          };
           serve(of_client, client, request, std::move(reply));
         },
         [this](std::uint64_t client) {
@@ -311,6 +319,13 @@ void RealNode::make_activity() {
                             [this](std::uint64_t line) { return server_->take_descriptor(line); }};
   activity_ = std::make_unique<NodeActivity>(*node_, *images_, std::move(lines));
   cluster_activity_ = std::make_unique<ClusterActivity>(*node_, *activity_, *loop_);
+}
+
+void RealNode::make_audit_log(const node::Config& config) {
+  audit_ = std::make_shared<audit::Log>(config, [this](const std::string& text) {
+    base::log_warn("audit: " + text);
+    use([&text](node::Node& node) { node.note("audit", text); });
+  });
 }
 
 exec::ExecutorParams RealNode::executor_params() {
@@ -346,6 +361,7 @@ Status RealNode::run(node::Config config) {
   for (const base::Error& fault : inputs.faults) base::log_warn(fault.message);
   certificates_ = std::move(inputs.certificates);
   config.data_dir = data_dir();
+  make_audit_log(config);
   HQL_ASSIGN(loop, net::LoopLane::start("hql-loop", failure_of("hql-loop")));
   loop_ = std::move(loop);
   if (config.listens()) log_ = base::ThreadLane::start("hql-log", failure_of("hql-log"));
@@ -392,7 +408,7 @@ Status RealNode::run(node::Config config) {
   writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_, *activity_->board());
   HQL_TRY(node_->attach(*images_, *executors_, transport_.get()));
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
-  HQL_ASSIGN(backups, Backups::make(*node_, *loop_, failure_of("hql-backup")));
+  HQL_ASSIGN(backups, Backups::make(*node_, audit_, *loop_, failure_of("hql-backup")));
   backups_ = std::move(backups);
   warnings_ = std::make_unique<http::Warnings>(*node_, [this] { return readings(); });
   api_ = std::make_unique<ApiServer>(*node_, certificates_->api());
@@ -408,6 +424,7 @@ Status RealNode::run(node::Config config) {
   certificates_->watch(*maintenance_, [this](const std::string& what) { node_->note("tls", what); });
   cluster_activity_->start();
   node_->start();
+  audit::watch_members(*node_, *loop_, audit_);
   api_->start(
       service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
   backups_->start();
@@ -463,6 +480,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
     if (const Status stored = backups_ ? backups_->end_stop(deadline) : base::ok(); !stored)
       base::log_warn(stored.error().message);
     end_use();
+    audit_->stop();
     base::flush_output(base::kSecond);  // `hiqlite serve` goes on with an exec or _exit()
     return base::make_error(
         base::Code::kTimeout,
@@ -493,6 +511,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   cluster_activity_.reset();
   activity_.reset();
   images_.reset();
+  if (audit_) audit_->stop();
   exec::use_extensions(id_, {});
   ::unlink((data_dir() + "/node.json").c_str());
   keep_start_room(data_dir());

@@ -80,7 +80,8 @@ bool belongs_to_node(const std::string& file, const std::string& data_dir) {
                                  "listed",    "scrub.position",
                                  "paths",     "server",
                                  "users",     "writers",
-                                 "node.json", "server.protection"};
+                                 "node.json", "server.protection",
+                                 "audit.log"};
   std::error_code unknown;
   const std::filesystem::path real =
       std::filesystem::weakly_canonical(std::filesystem::absolute(file, unknown), unknown);

@@ -2,6 +2,7 @@
 #include "cli/transfer/session.h"
 
 #include <cstdio>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/error_text.h"
@@ -9,6 +10,8 @@
 #include "cli/progress_line.h"
 #include "client/rpc/queries.h"
 #include "pages/tx.h"
+#include "server/audit/operation.h"
+#include "server/audit/record.h"
 #include "server/http/copy_file.h"
 #include "server/start/protection.h"
 
@@ -31,6 +34,20 @@ base::Error with_own_text(sqlite3* host, const base::Error& error) {
     return known.code == code ? known : base::make_error(code, std::string(base::code_info(code).meaning));
   }
   return error;
+}
+
+// `hiqlite leave` exports too. A query may hold data, so the entry says only that there was one.
+audit::Entry audit_entry_of(const Parsed& parsed, const std::string& database) {
+  const bool imports = parsed.command->run == run_import;
+  audit::Entry entry{imports ? "import" : "export"};
+  entry.with("command", parsed.command->name).with("database", database).with("table", parsed.get("table"));
+  if (imports) return entry.with("file", parsed.words.front()).with("replace", parsed.has("replace") ? "true" : "");
+  if (parsed.command->run == run_export)
+    return entry.with("file", parsed.get("output", "-")).with("query", parsed.has("query") ? "true" : "");
+  std::string paths;
+  for (const auto& [option, value] : parsed.every)
+    if (option == "db") paths.append(paths.empty() ? "" : " ").append(value);
+  return entry.with("file", paths);
 }
 
 base::Result<std::string> work_with(sqlite3* host, const node::Config& config, const Parsed& parsed,
@@ -57,7 +74,13 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
   session.supervisor.progress = [&](const char* step, std::uint64_t done, std::uint64_t total) {
     if (session.is_large || base::now() > session.supervisor.began + kQuiet) line.show(step, done, total);
   };
-  return work(session);
+  if (parsed.has("preview")) return work(session);
+  audit::Operation audited([&config](audit::Entry entry) { audit::record(config, std::move(entry)); },
+                           audit_entry_of(parsed, session.place.database));
+  audited.start();
+  auto said = work(session);
+  audited.end_with(said);
+  return said;
 }
 
 }  // namespace

@@ -80,7 +80,8 @@
   X(68, kNoteSlow,       "note slow",       kNone,        kNever,       kSameHost,   kAll,       kActivity, kText) \
   X(69, kFindDatabase,   "find database",   kReads,       kAlways,      kAnywhere,   kQuery,     kNode,     kText|kNumber|kTimeout) \
   X(70, kReportIndex,    "report index",    kNone,        kAlways,      kOtherHosts, kStatus,    kNode,     0) \
-  X(71, kCheckPages,     "check pages",     kNone,        kNever,       kSameHost,   kAll,       kWriters,  kRequest)
+  X(71, kCheckPages,     "check pages",     kNone,        kNever,       kSameHost,   kAll,       kWriters,  kRequest) \
+  X(72, kAudit,          "audit",           kNone,        kNever,       kSameHost,   kAll,       kNode,     kText)
 // clang-format on
 
 namespace rpc {

@@ -3,12 +3,18 @@
 #include <climits>
 #include <cstdint>
 #include <cstdlib>
+#include <string>
+#include <utility>
 
+#include "base/log.h"
 #include "base/sqlite_handle.h"
+#include "client/older_node.h"
 #include "exec/copy.h"
 #include "exec/migrations/migrate.h"
 #include "ext/functions/sql_function.h"
 #include "ext/runtime.h"
+#include "server/audit/operation.h"
+#include "server/audit/record.h"
 
 namespace ext {
 namespace {
@@ -25,6 +31,17 @@ int lock_wait_ms_of(Invocation& call, int default_ms) {
   return static_cast<int>(std::clamp<std::int64_t>(wait_ms, busy_ms, INT_MAX));
 }
 
+// The copy is made in this process, so the node hears of it only this way. It may be the copy that starts the node.
+audit::Operation::Sink audit_log_of(Invocation& call) {
+  return [&caller = call.caller()](audit::Entry entry) {
+    const auto target = caller.target();
+    if (!target->client) return;
+    const auto recorded = target->ask(audit::call_to_record(std::move(entry)));
+    if (!recorded && !client::is_older_node(recorded.error()))
+      base::tell_once("warning: the audit log may lack a line: " + recorded.error().message);
+  };
+}
+
 // hql_import(path, name) -> pages: makes a copy of a SQLite file the
 // replicated database `name`, which must not exist or must be empty.
 Status fn_import(Invocation& call) {
@@ -32,8 +49,11 @@ Status fn_import(Invocation& call) {
   HQL_ASSIGN(name, call.text(1, "name"));
   HQL_ASSIGN(node, call.target().node_with_files());
   const int wait_ms = lock_wait_ms_of(call, exec::kImportWaitMs);
-  HQL_ASSIGN(pages, exec::import_file(path, name, node, exec::OldTables::kRefuse, wait_ms));
-  return call.give(pages);
+  audit::Operation copy(audit_log_of(call), audit::Entry{"import"}.with("database", name).with("file", path));
+  copy.start();
+  const auto pages = exec::import_file(path, name, node, exec::OldTables::kRefuse, wait_ms);
+  copy.end_with(pages);
+  return pages ? call.give(*pages) : pages.error();
 }
 
 // hql_export(name, path) -> pages: writes the current local state to
@@ -42,8 +62,11 @@ Status fn_export(Invocation& call) {
   HQL_ASSIGN(name, call.text(0, "name"));
   HQL_ASSIGN(path, call.text(1, "path"));
   HQL_ASSIGN(node, call.target().node_with_files());
-  HQL_ASSIGN(pages, exec::export_file(name, path, node));
-  return call.give(pages);
+  audit::Operation copy(audit_log_of(call), audit::Entry{"export"}.with("database", name).with("file", path));
+  copy.start();
+  const auto pages = exec::export_file(name, path, node);
+  copy.end_with(pages);
+  return pages ? call.give(*pages) : pages.error();
 }
 
 // hql_migrate(folder or JSON) -> how many were applied: brings the tables of the connection's database, or of filename_db, up to date.

@@ -275,12 +275,25 @@ Stream* LocalServer::Impl::stream_for(std::uint64_t client) {
   return found != clients_.end() ? &found->second->stream() : nullptr;
 }
 
-std::uint32_t LocalServer::pid_of(std::uint64_t client) const {
-  const Stream* const stream = impl_->stream_for(client);
+namespace {
+
+std::optional<ucred> credentials_of(const Stream* stream) {
   ucred peer{};
   socklen_t size = sizeof peer;
-  if (stream == nullptr || ::getsockopt(stream->fd(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return 0;
-  return static_cast<std::uint32_t>(peer.pid);
+  if (stream == nullptr || ::getsockopt(stream->fd(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0) return std::nullopt;
+  return peer;
+}
+
+}  // namespace
+
+std::uint32_t LocalServer::pid_of(std::uint64_t client) const {
+  const auto peer = credentials_of(impl_->stream_for(client));
+  return peer ? static_cast<std::uint32_t>(peer->pid) : 0;
+}
+
+std::optional<std::uint32_t> LocalServer::uid_of(std::uint64_t client) const {
+  const auto peer = credentials_of(impl_->stream_for(client));
+  return peer ? std::optional<std::uint32_t>(peer->uid) : std::nullopt;
 }
 
 int LocalServer::take_descriptor(std::uint64_t client) {

@@ -9,6 +9,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/bytes.h"
@@ -44,6 +45,8 @@ class LocalServer {
   void start(Handler handler, Ended ended = {});
   // The process of a client. 0: it has gone, or has no id in this PID namespace.
   [[nodiscard]] std::uint32_t pid_of(std::uint64_t client) const;
+  // Its Unix user. Nothing: it has gone.
+  [[nodiscard]] std::optional<std::uint32_t> uid_of(std::uint64_t client) const;
   // A descriptor that the client has sent, which the caller then closes. -1: there is none.
   int take_descriptor(std::uint64_t client);
   // Closes everything and removes the file. On the lane it does so at once;

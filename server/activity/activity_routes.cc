@@ -59,6 +59,7 @@ void answer_cancel(ClusterActivity& activity, const http::Request& request, cons
   const std::string& id = request.path_part;
   const auto reply = [answer](const base::Result<bool>& cancelled) {
     if (!cancelled) return http::send_error(*answer, cancelled.error());
+    if (!*cancelled) answer->note_failure(base::Code::kNotFound);
     answer->send(200, http::kJson, base::dump_json({{"cancelled", *cancelled}}));
   };
   const auto parsed = parse_activity_id(id);

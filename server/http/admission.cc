@@ -59,7 +59,6 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
     return Refusal{
         405, request.path + " takes " + found.allowed + ", not " + request.method, {{"Allow", found.allowed}}};
   request.caller = proof_.caller;
-  request.path_part = found.path_part;
   request.permission = found.route->access.permission;
   if (open && parser_.has_body()) return Refusal{413, request.path + " takes no body; nothing was applied", {}};
   if (open) return std::nullopt;
@@ -81,6 +80,18 @@ std::optional<Refusal> Connection::refusal_of_head(const Routes::Found& found) {
   return std::nullopt;
 }
 
+// A request without a password or a cookie is no attempt to log in.
+void Connection::audit_login(const Login::Verdict& verdict) {
+  const Request& request = parser_.request();
+  const bool is_in = verdict.kind == Login::Verdict::Kind::kIn;
+  if (is_in && user_ == proof_.caller->user().name) return;
+  user_ = is_in ? proof_.caller->user().name : "";
+  if (request.auditor == nullptr || !hall_.login.needed() || user_ == kEverybody) return;
+  if (is_in) return request.auditor->login(request, user_, 0);
+  if (!request.header("authorization").empty() || !hall_.login.sessions().token_of(request).empty())
+    request.auditor->login(request, hall_.login.claimed_user(request), verdict.refusal.status);
+}
+
 void Connection::on_login_known() {
   if (phase_ != Phase::kLogin) return;
   phase_ = Phase::kReading;
@@ -90,6 +101,7 @@ void Connection::on_login_known() {
 
 void Connection::on_head() {
   head_seen_ = true;
+  route_ = nullptr;
   since_ = now();
   const Request& request = parser_.request();
   if (request.method == "OPTIONS" && hall_.login.needed() && !parser_.has_body() &&
@@ -108,9 +120,12 @@ void Connection::on_head() {
 }
 
 void Connection::judge_head() {
-  const Request& request = parser_.request();
+  Request& request = parser_.request();
   const Routes::Found found = hall_.routes.find(request.method, request.path);
   route_ = found.route;
+  request.path_part = found.path_part;
+  request.address = peer_;
+  request.auditor = hall_.routes.auditor.get();
   refusal_.reset();
   if (found.check != Access::Check::kNone) {
     Login::Verdict verdict = hall_.login.check(request, address_, proof_, now(), on_loop(&Connection::on_login_known));
@@ -118,6 +133,7 @@ void Connection::judge_head() {
       phase_ = Phase::kLogin;
       return;
     }
+    audit_login(verdict);
     if (verdict.kind == Login::Verdict::Kind::kRefused) refusal_ = std::move(verdict.refusal);
     const bool has_logged_in = !refusal_ && proof_.caller->user().name != kEverybody;
     if (has_logged_in && !count_for(proof_.caller->sharer()))

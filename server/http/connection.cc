@@ -7,6 +7,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/release.h"
+#include "net/address.h"
 #include "net/client_socket.h"
 #include "server/http/auth/origin.h"
 #include "server/http/reply.h"
@@ -44,6 +45,7 @@ bool Connection::accept(int fd) {
   if (uv_tcp_getpeername(stream_.tcp(), reinterpret_cast<sockaddr*>(&peer), &size) != 0)
     return false;  // it has gone already
   address_ = client_address(reinterpret_cast<const sockaddr*>(&peer));
+  peer_ = net::address_text(reinterpret_cast<const sockaddr*>(&peer));
   if (hall_.login.needed()) hall_.strangers.add(this, address_);
   if (hall_.tls) {
     auto tls = hall_.tls->accept();
@@ -169,7 +171,10 @@ std::shared_ptr<ReplyWriter> Connection::begin_answer() {
   form.keep_alive = parser_.keep_alive() && !hall_.ending;
   form.any_origin = proof_.bearer;
   form.own_login = is_dashboard(parser_.request());
-  return std::make_shared<ReplyWriter>(outbox_, form);
+  auto answer = std::make_shared<ReplyWriter>(outbox_, form);
+  if (head_seen_ && route_ != nullptr && route_->audit != nullptr && hall_.routes.auditor)
+    answer->set_watch(hall_.routes.auditor->watch(*route_, parser_.request(), user_));
+  return answer;
 }
 
 void Connection::refuse(const Refusal& refusal, bool keep_alive) {

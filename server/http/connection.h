@@ -62,6 +62,7 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   void take_ahead();
   void on_head();
   void judge_head();
+  void audit_login(const Login::Verdict& verdict);
   void on_login_known();
   base::Task on_loop(void (Connection::*step)());
   std::optional<Refusal> refusal_of_head(const Routes::Found& found);
@@ -97,7 +98,9 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   bool client_ended_ = false;  // it sends nothing more, but may still read
   bool head_seen_ = false;     // of the request that is being read
   std::string address_;        // client_address()
+  std::string peer_;           // "host:port"
   Login::Proof proof_;
+  std::string user_;      // who has logged in with the last request that needed it; "": nobody
   Held* held_ = nullptr;  // of who has logged in last; null: nobody, or who owns the node
   const Route* route_ = nullptr;
   std::size_t body_max_ = 0;        // of `route_`

@@ -18,6 +18,7 @@ std::string refusal_body(const std::string& why) {
 void send_error(Answer& answer, int status, const std::string& why) { answer.send(status, kJson, error_body(why)); }
 
 void send_error(Answer& answer, const base::Error& error) {
+  answer.note_failure(error.code);
   send_error(answer, status_of(error), base::to_string(error));
 }
 

@@ -67,6 +67,7 @@ std::string one_line(std::string text) {
 
 ReplyWriter::~ReplyWriter() {
   if (ended_) return;
+  watch_.reset();
   if (begun_) {
     outbox_->end(Outbox::End::kBroken);
     return;
@@ -81,6 +82,14 @@ ReplyWriter::~ReplyWriter() {
   }
 }
 
+void ReplyWriter::note_admitted() {
+  if (watch_) watch_->admitted();
+}
+
+void ReplyWriter::note_failure(base::Code code) {
+  if (watch_) watch_->failed(code);
+}
+
 void ReplyWriter::begin(int status, const std::map<std::string, std::string>& headers) {
   outbox_->put(make_head(status, headers));
 }
@@ -88,6 +97,7 @@ void ReplyWriter::begin(int status, const std::map<std::string, std::string>& he
 std::string ReplyWriter::make_head(int status, const std::map<std::string, std::string>& headers) {
   CHECK(!begun_);
   begun_ = true;
+  status_ = status;
   no_body_ = form_.head_only || status == 204 || status == 304;
   std::string out = first_lines(status);
   bool has_length = status == 204 || status == 304;
@@ -134,6 +144,7 @@ void ReplyWriter::end() { end_with({}, chunked_ ? "0\r\n\r\n" : ""); }
 
 void ReplyWriter::end_with(std::string head, std::string last) {
   CHECK(begun_ && !ended_);
+  if (watch_) watch_->ended(status_);
   if (no_body_) last.clear();
   outbox_->end_with(std::move(head), std::move(last), form_.keep_alive ? Outbox::End::kKeep : Outbox::End::kClose);
   ended_ = true;

@@ -42,6 +42,10 @@ class ReplyWriter final : public Answer {
   void end_connection() { form_.keep_alive = false; }
   // Before begin(): the header X-Hiqlite-Warning; "": none.
   void set_warning(std::string warning) { warning_ = std::move(warning); }
+  // Before begin(). `watch` may be null.
+  void set_watch(std::unique_ptr<AnswerWatch> watch) { watch_ = std::move(watch); }
+  void note_admitted() override;
+  void note_failure(base::Code code) override;
   [[nodiscard]] bool hold(std::size_t more) const override { return outbox_->hold(more); }
   void give_up(const base::Error& why) const override;
   void mark_read_only() override { outbox_->mark_read_only(); }
@@ -54,6 +58,8 @@ class ReplyWriter final : public Answer {
   const std::shared_ptr<Outbox> outbox_;  // shared with the connection
   ReplyForm form_;
   std::string warning_;
+  std::unique_ptr<AnswerWatch> watch_;
+  int status_ = 0;
   bool begun_ = false;
   bool ended_ = false;
   bool chunked_ = false;

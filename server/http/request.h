@@ -11,6 +11,7 @@
 
 #include "base/clients/waiter.h"
 #include "base/permission.h"
+#include "server/http/auditor.h"
 
 namespace http {
 
@@ -32,6 +33,8 @@ struct Request {
   std::vector<std::string> warnings;   // about parameters, for an answer whose body has a place for them
   std::string path_part;               // what stands for the {name} in the path of its route
   base::Permission permission = base::Permission::kAll;  // of its route
+  std::string address;                                   // "host:port" of the client
+  Auditor* auditor = nullptr;                            // of the server; null: there is no audit log
 
   [[nodiscard]] bool has(const std::string& parameter) const { return query.count(parameter) != 0; }
   // "" when it is absent.
@@ -73,6 +76,9 @@ class Answer : public base::Waiter {
   // This request changes nothing, so its work may end when the client has closed the connection. The server then probes a client that has sent
   // its FIN (Outbox::probe()). Not for event streams: the last bytes of each part are sent only with the next part.
   virtual void mark_read_only() {}
+  // For the audit log: long work begins; and the work has failed, whatever the status will say.
+  virtual void note_admitted() {}
+  virtual void note_failure(base::Code /*code*/) {}
 };
 
 using SharedAnswer = std::shared_ptr<Answer>;  // by the server and the handler

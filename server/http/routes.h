@@ -44,6 +44,7 @@ struct Route {
   QueryParameters parameters;
   BodyLimit body;
   Handler handler;
+  const char* audit = nullptr;  // its action in the audit log; null: it has none
 };
 
 class Routes {
@@ -67,6 +68,7 @@ class Routes {
   // Is asked before the handler of a request that has parameters. It returns a warning for the header of the answer, or "".
   // An error refuses the request. May be empty.
   std::function<base::Result<std::string>(const Routes&, const Route&, Request&)> check_parameters;
+  std::shared_ptr<Auditor> auditor;  // null: there is no audit log. Shared by the copies of this table
 
  private:
   std::vector<Route> rows_;

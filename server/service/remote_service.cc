@@ -8,6 +8,7 @@
 
 #include "base/os/posix_env.h"
 #include "net/local/request_stream.h"
+#include "server/audit/calls.h"
 #include "server/http/auth/caller.h"
 #include "server/http/reply.h"
 #include "server/http/upgrade.h"
@@ -36,6 +37,7 @@ class RemoteCaller final : public http::Upgraded, public std::enable_shared_from
     static std::atomic<std::uint64_t> last{0};
     asker_ = kOfAnotherHost | ++last;
     service_.client = [name = user_] { return vfs::this_process(name); };
+    service_.actor = [actor = audit::Actor{caller_->user().name, login.address}] { return actor; };
   }
   ~RemoteCaller() override {
     if (pending_ > 0) service_.router.asker_gone(asker_);
@@ -102,11 +104,13 @@ void RemoteCaller::take(const Next& next) {
   auto call = rpc::decode_call(next.bytes);
   if (!call) return done(call.error());
   const rpc::Operation& operation = rpc::operation(call->op);
+  const auto refuse = [&](const base::Error& why) { audit::audited(service_.audit, service_.actor, *call, done)(why); };
   if (!caller_->may(operation.permission))
-    return done(base::make_error(Code::kPermission, "user \"" + user_ + "\" needs the permission `" +
-                                                        http::to_string(operation.permission) + "`; nothing was done"));
+    return refuse(base::make_error(Code::kPermission, "user \"" + user_ + "\" needs the permission `" +
+                                                          http::to_string(operation.permission) +
+                                                          "`; nothing was done"));
   if (operation.callers == rpc::Callers::kSameHost)
-    return done(
+    return refuse(
         base::make_error(Code::kRefused, "the operation \"" + std::string(operation.name) +
                                              "\" needs the files of the node, so only processes of its own host "
                                              "may ask for it; nothing was done"));

@@ -14,6 +14,7 @@
 #include "node/cluster/member_order.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
+#include "server/audit/calls.h"
 #include "server/changes/feeds.h"
 #include "server/service/attached_writers.h"
 #include "server/service/backup/backups.h"
@@ -190,6 +191,13 @@ void serve_activity(ClusterActivity& activity, std::uint64_t asker, const rpc::C
   });
 }
 
+base::Status record_for_process(const Service& service, const std::string& text) {
+  HQL_ASSIGN(entry, audit::decode_entry(text));
+  entry.actor = service.actor();
+  service.audit->record(std::move(entry));
+  return {};
+}
+
 node::Force force_of(std::uint64_t number) {
   if (number == 1) return node::Force::kDo;
   return number == 2 ? node::Force::kFirstStartOnly : node::Force::kExplain;
@@ -254,6 +262,8 @@ void serve_node(const Service& service, std::uint64_t asker, rpc::Call call, Ans
       return done(text_bytes(config_json(node.config())));
     case rpc::Op::kEvents:
       return done(text_bytes(events_json(node.events(call.number))));
+    case rpc::Op::kAudit:
+      return plain(std::move(done))(record_for_process(service, call.text));
     default:
       CHECK(false);  // a row of client/rpc/operations.h has no case here
   }
@@ -278,7 +288,7 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
   const rpc::Operation& operation = rpc::operation(call->op);
   if (operation.callers == rpc::Callers::kOtherHosts)  // server/service/remote_service.cc answers those
     return done(base::make_error(base::Code::kRefused, "a process of this host reads the files of the node itself"));
-  done = with_fault_points(call->op, std::move(done));
+  done = audit::audited(service.audit, service.actor, *call, with_fault_points(call->op, std::move(done)));
   switch (operation.handler) {
     case rpc::Handler::kNode:
       return serve_node(service, asker, std::move(*call), std::move(done));

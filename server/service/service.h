@@ -13,6 +13,7 @@
 #include "client/rpc/call.h"
 #include "kv/request.h"
 #include "node/node.h"
+#include "server/audit/log.h"
 
 namespace changes {
 class Feeds;
@@ -52,7 +53,9 @@ struct Service {
   const changes::Feeds& feeds;
   const http::Warnings& warnings;
   ClusterActivity& activity;
-  std::function<vfs::Client()> client = {};  // who asks; empty: this process
+  const audit::SharedLog& audit;
+  std::function<vfs::Client()> client = {};                   // who asks; empty: this process
+  std::function<audit::Actor()> actor = audit::this_process;  // the same, for the audit log
 };
 
 // Runs one request. `asker` is who asks: its locks and topics end with it (node::Node::connection_closed()).

@@ -42,6 +42,7 @@ void FileApi::take(void (*work)(FileCall&), Request request, SharedAnswer answer
   const std::string database = options->database;
   if (const auto refusal = admit(request, permission_for(request, database), database, 1))
     return send_refusal(*answer, *refusal);
+  answer->note_admitted();
   // An import asks whether its database and its table exist.
   const bool writes = imports(request);
   if (!writes) answer->mark_read_only();
@@ -55,6 +56,7 @@ void FileApi::take(void (*work)(FileCall&), Request request, SharedAnswer answer
   };
   router_.run_fresh(call->options, run, [call, writes](const base::Error& why) {
     const char* const advice = call->options.level.is_local() ? "" : "; with level=none this node gives what it has";
+    call->answer->note_failure(why.code);
     send_error(*call->answer, 503, base::to_string(why) + (writes ? "; nothing was changed" : advice));
   });
 }

@@ -164,6 +164,7 @@ void answer_import(FileCall& call) {
       progress.add(step, done, total);
     };
   const auto report = import_of(call, std::move(job), std::move(supervisor));
+  if (!report) call.answer->note_failure(report.error().code);
   if (call.request.has("progress"))
     return progress.end(report ? transfer::json_of(*report) + "\n" : error_body(base::to_string(report.error())));
   if (!report) return send_error(*call.answer, report.error());
@@ -183,6 +184,7 @@ void answer_load(FileCall& call) {
     return base::ok();
   };
   const auto report = import_of(call, std::move(job), call.supervisor());
+  if (!report) call.answer->note_failure(report.error().code);
   // Of chosen tables, a statement can fail too; one of the file itself has no line.
   const bool has_failed =
       !report && report.error().code == base::Code::kSql && (is_text || base::facts_of(report.error()).line != 0);

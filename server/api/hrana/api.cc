@@ -72,6 +72,9 @@ void Api::parse(const Shared& call) {
   if (!body) return send_trouble(*call->answer, body.error());
   if (!call->answer->hold(size_in_memory(*body))) return send_trouble(*call->answer, no_room_for_request());
   call->body = std::move(*body);
+  if (Auditor* const auditor = call->request.auditor)
+    for (const StreamRequest& request : call->body.requests)
+      for (const Step& step : request.steps) auditor->look_at_sql(call->request, step.statement.source.sql);
   const sql::Context& context = call->context;
   std::size_t statements = 0;
   for (const StreamRequest& request : call->body.requests) statements += request.steps.size();

@@ -112,6 +112,8 @@ void SqlApi::parse(const Shared& call, Action action) {
   for (const exec::Statement& statement : *statements) parsed += parsed_size(statement);
   if (!call->answer->hold(parsed)) return send_error(*call->answer, no_room_for_request());
   call->statements = std::move(*statements);
+  if (Auditor* const auditor = call->request.auditor)
+    for (const exec::Statement& statement : call->statements) auditor->look_at_sql(call->request, statement.sql);
   base::release(call->request.body);
   if (action == Action::kEither) return either(call);
   action == Action::kExecute ? execute(call) : query(call);

@@ -91,6 +91,11 @@ std::optional<Login::Given> Login::read_authorization(const std::string& header)
   return given;
 }
 
+std::string Login::claimed_user(const Request& request) const {
+  const auto given = read_authorization(std::string(request.header("authorization")));
+  return given && users_.known()->count(given->user) != 0 ? given->user : "";
+}
+
 Login::Verdict Login::refuse(Refusal refusal) {
   ++refused_;
   return {Verdict::Kind::kRefused, std::move(refusal)};

@@ -62,6 +62,8 @@ class Login {
   // is done, on any thread, and then the caller asks once more.
   Verdict check(const Request& request, const std::string& address, Proof& proof, base::Micros now,
                 const base::Task& again);
+  // The user whom a request names, if `api_users_file` has that name; else "". An unknown name may be a misplaced password.
+  [[nodiscard]] std::string claimed_user(const Request& request) const;
   // For a browser: the header `Set-Cookie` that keeps this caller logged in, or gives his session more time. "": there is no password to stand for.
   [[nodiscard]] std::string keep(const Request& request, bool secure) const;
   // Ends the session of the request. The header that takes the cookie away.

@@ -185,8 +185,13 @@ Result<std::string> restore_past(BackupSite& site, const std::string& name, cons
   HQL_ASSIGN(known, env.list(folder));
   std::erase_if(known, [](const std::string& each) { return !is_past_file(each); });
   if (known.size() >= kPastMax) static_cast<void>(env.remove(folder + "/" + known.front()));  // who reads it goes on
-  HQL_ASSIGN(restored, restore_stored(site, *site.targets.back(), work->path(), wish));
-  HQL_TRY(env.rename(restored.files.front().second, path));
+  audit::Operation restore(audit::sink_of(site.audit), {"restore", audit::this_process()});
+  restore.entry().with("database", name).with("at", at);
+  restore.start();
+  const auto restored = restore_stored(site, *site.targets.back(), work->path(), wish);
+  restore.end_with(restored);
+  if (!restored) return restored.error();
+  HQL_TRY(env.rename(restored->files.front().second, path));
   return path;
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/os/spare_room.h"
+#include "server/audit/log.h"
 #include "server/backup/alarms.h"
 #include "server/backup/restore/restorer.h"
 #include "server/backup/settings.h"
@@ -48,6 +49,7 @@ class BackupSite {
                                          const backup::RestoreWish& wish);
 
   node::Node& node;
+  audit::SharedLog audit;
   base::SpareRoom env;  // for the files of backups
   backup::Keys keys;
   std::atomic<bool> stopping{false};  // the node begins to stop

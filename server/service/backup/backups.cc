@@ -23,9 +23,10 @@ Backups::~Backups() {
   static_cast<void>(end_stop(0));  // it fails only after store_tail()
 }
 
-Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, base::Lane& loop,
+Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, const audit::SharedLog& audit, base::Lane& loop,
                                                const base::ThreadLane::FailureHandler& on_failure) {
   std::unique_ptr<Backups> made(new Backups(node, loop, on_failure));
+  made->site_.audit = audit;
   HQL_ASSIGN(settings, backup::read_settings(node.config()));
   HQL_TRY(made->site_.open(settings, on_failure));
   remove_past(made->site_);

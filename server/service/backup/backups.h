@@ -21,7 +21,7 @@ namespace server {
 class Backups {
  public:
   // kConfig: a key or a value of the configuration is wrong.
-  static base::Result<std::unique_ptr<Backups>> make(node::Node& node, base::Lane& loop,
+  static base::Result<std::unique_ptr<Backups>> make(node::Node& node, const audit::SharedLog& audit, base::Lane& loop,
                                                      const base::ThreadLane::FailureHandler& on_failure);
   ~Backups();
   Backups(const Backups&) = delete;

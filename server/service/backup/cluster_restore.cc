@@ -232,7 +232,12 @@ Status ClusterRestore::attempt(const node::NodeStatus& status) {
       HQL_TRY(is_newest());
       HQL_TRY(drop(database.name));
     }
-  HQL_TRY(write_databases());
+  audit::Operation restore(audit::sink_of(site_.audit), {"restore", audit::this_process()});
+  restore.entry().with("backup_restore", node_.config().backup_restore);
+  restore.start();
+  const Status written = write_databases();
+  restore.end_with(written);
+  HQL_TRY(written);
   return finish();
 }
 
