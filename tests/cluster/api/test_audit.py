@@ -268,6 +268,23 @@ def members(workspace):
     assert joined == ["3", "2"] and not lines(file_of(cluster.servers[1])), "a restart and a follower record nothing"
 
 
+def voter_is_replaced_and_leader_leaves(workspace):
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    leader, lost = cluster.leader(), cluster.followers()[0]
+    lost.kill()
+    shutil.rmtree(lost.data_dir)
+    lost.start()
+    leader.run("status", "--wait", "redundant")
+    wait_until(lambda: "voter" in [each["details"].get("role") for each in lines(file_of(leader))], "the new voter")
+    leader.execute(f"SELECT hql_member_remove({leader.node_id})")
+
+    def recorded(action):
+        return [each["user"] for server in cluster.servers for each in lines(file_of(server), action)]
+    wait_until(lambda: recorded("member_left") and recorded("member_remove"), "the lines")
+    cluster.kill()
+    assert recorded("member_replaced") == [f"node {lost.node_id}"] and set(recorded("member_left")) == {f"node {leader.node_id}"}
+
+
 def rotation(workspace):
     server, _ = started(workspace)
     path = file_of(server)
@@ -348,5 +365,5 @@ def other_places(workspace):
 
 SCENES = scenes(logins, flood_is_counted_and_hides_nothing_else, over_http, functions_of_owner_attached_and_remote, commands_with_and_without_a_node,
                 text_stays_text, rotation, other_places,
-                slow=(broken_download_and_cancel, members, file_of_another_program_is_kept, full_disk),
+                slow=(broken_download_and_cancel, members, voter_is_replaced_and_leader_leaves, file_of_another_program_is_kept, full_disk),
                 memory=(text_stays_text,), threads=(over_http,))
