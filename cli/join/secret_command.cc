@@ -9,6 +9,7 @@
 #include "cli/command.h"
 #include "cli/run/mapped_path.h"
 #include "net/peer/call.h"
+#include "server/audit/record.h"
 #include "server/join/call_service.h"
 #include "server/start/saved_settings.h"
 
@@ -129,7 +130,10 @@ int run_secret(const Parsed& parsed) {
     return report(base::make_error(Code::kConfig, "the node in " + config->data_dir +
                                                       " has no such secret; `hiqlite token" + config_option(parsed) +
                                                       "` gives it secrets"));
-  if (which.empty() && !parsed.has("finish")) return std::puts(config->secret_api.c_str()) < 0 ? kFailed : kOk;
+  if (which.empty() && !parsed.has("finish")) {
+    audit::record(*config, {"secret_show"});
+    return std::puts(config->secret_api.c_str()) < 0 ? kFailed : kOk;
+  }
   if (!config->listens() || !config->raft_tls() ||
       !server::is_saved(*config, which == "raft" ? "secret_raft" : "secret_api"))
     return report(base::make_error(Code::kConfig,

@@ -13,6 +13,7 @@
 #include "cli/node_files.h"
 #include "cli/run/mapped_path.h"
 #include "net/peer/handshake.h"
+#include "server/audit/record.h"
 #include "server/join/token.h"
 #include "server/mark.h"
 #include "server/start/saved_settings.h"
@@ -59,6 +60,7 @@ base::Status revoke_token(const node::Config& config, const std::string& text) {
     return base::make_error(Code::kNotFound,
                             "this node has no token " + name + "; revoke it on the node that has issued it");
   HQL_TRY(server::remove_token_record(config.data_dir, *id));
+  audit::record(config, audit::Entry{"token_revoke"}.with("token", name));
   tell_user("the token " + name + " is revoked; nodes that have joined with it stay members");
   return {};
 }
@@ -143,6 +145,9 @@ base::Status issue_token(const Parsed& parsed, const node::Config& before) {
   HQL_TRY(remove_expired_tokens(config.data_dir));
   HQL_TRY(server::write_token_record(config.data_dir, record));
   await_open_node(config);
+  audit::record(config, audit::Entry{"token_create"}
+                            .with("token", server::token_id_text(id))
+                            .with("expires", base::time_text(record.expires)));
   if (net::is_loopback(address)) tell_user("only nodes of this machine can reach " + net::to_string(address));
   if (const auto keys = server::keys_not_passed_on(config); !keys.empty())
     tell_user("warning: a token does not pass on these keys; set them on each new machine: " + base::dump_json(keys));

@@ -18,6 +18,7 @@
 #include "cli/run/child.h"
 #include "client/client.h"
 #include "exec/connection.h"
+#include "server/audit/record.h"
 #include "vfs/mapped/folder_lock.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
@@ -174,6 +175,9 @@ base::Status Resetter::reset(const MappedPath& mapped) {
         change + ", but the reset of the database " + mapped.name + " has failed: " + emptied.error().message,
         emptied.error().sqlite_code};
   say(change + "; the database " + mapped.name + " was reset on all nodes");
+  const audit::Entry entry = audit::Entry{"reset"}.with("database", mapped.name);
+  if (const auto recorded = node_of(data_dir_)(audit::call_to_record(entry)); !recorded)
+    say("the audit log lacks this reset: " + recorded.error().message);
   guard_.leave_missing(mapped.name);
   emptied_.insert_or_assign(mapped.name, mapped);
   return was_emptied ? guard_.put_back(place) : base::ok();

@@ -62,6 +62,11 @@ base::Status check_secret_value(const std::string& key, const std::string& value
   return base::make_error(Code::kArgument, "the request has no secret");
 }
 
+audit::Entry entry_of_call(std::uint64_t token, const std::string& remote) {
+  if (token == 0) return {"secret_rotate", {"secret_raft", remote}};
+  return audit::Entry{"token_use", {"", remote}}.with("token", token_id_text(static_cast<std::uint32_t>(token)));
+}
+
 }  // namespace
 
 base::Result<Json> read_call_reply(base::ByteView reply) {
@@ -81,8 +86,19 @@ void CallService::take(const net::IncomingCall& call, std::function<void(base::B
   maintenance_.post([this, call, done] {
     const Json request = base::read_json_or_discard(base::text_of(call.request));
     if (call.token != 0) return admit(call, request, done);
-    done(change_secret(request));
+    const auto changed = change_secret(request);
+    audit::Entry entry = entry_of_call(0, call.remote);
+    entry.with("key", text_member(request, "key")).with("step", text_member(request, "step"));
+    if (!changed || text_member(request, "step") != "check")
+      audit_.record(changed ? entry : entry.failed(changed.error().code));
+    done(changed);
   });
+}
+
+void CallService::note_wrong_call(std::uint64_t token, const std::string& remote) {
+  audit::Entry entry = entry_of_call(token, remote);
+  entry.actor.user.clear();
+  audit_.record(entry.failed(Code::kAuth));
 }
 
 // {}: the machine is a further node.
@@ -119,10 +135,12 @@ void CallService::admit(const net::IncomingCall& call, const Json& request, cons
   const Json reply = {{"settings", settings_for_new_node()},
                       {"not_passed_on", keys_not_passed_on(node_.config())},
                       {"replaces", replaced && *replaced}};
-  const std::string who = "the token " + token_id_text(static_cast<std::uint32_t>(call.token)) + " from " + call.remote;
-  const GotId give = [this, reply, who, done](const base::Result<base::NodeId>& id) {
+  const GotId give = [this, reply, call, done](const base::Result<base::NodeId>& id) {
+    audit::Entry entry = entry_of_call(call.token, call.remote);
+    if (!id && id.error().code != Code::kBusy) audit_.record(entry.failed(id.error().code));
     if (!id) return done(id.error());
-    node_.note("member", who + " admits node " + std::to_string(id->value));
+    audit_.record(entry.with("member", std::to_string(id->value)));
+    node_.note("member", "a token admits node " + std::to_string(id->value) + ", from " + call.remote);
     Json complete = reply;
     complete["settings"]["node_id"] = id->value;
     done(complete);

@@ -12,6 +12,7 @@
 #include "base/text/json.h"
 #include "net/peer/tcp_transport.h"
 #include "node/node.h"
+#include "server/audit/log.h"
 #include "server/start/live_secrets.h"
 
 namespace server {
@@ -21,12 +22,14 @@ base::Result<base::Json> read_call_reply(base::ByteView reply);
 
 class CallService {
  public:
-  // All four must outlive the lanes.
-  CallService(node::Node& node, LiveSecrets& secrets, base::Lane& loop, base::Lane& maintenance)
-      : node_(node), secrets_(secrets), loop_(loop), maintenance_(maintenance) {}
+  // All five must outlive the lanes.
+  CallService(node::Node& node, LiveSecrets& secrets, audit::Log& audit, base::Lane& loop, base::Lane& maintenance)
+      : node_(node), secrets_(secrets), audit_(audit), loop_(loop), maintenance_(maintenance) {}
 
   // On the loop lane, like `answer`. The work runs on the maintenance lane.
   void take(const net::IncomingCall& call, std::function<void(base::Bytes)> answer);
+  // The caller has not proved that token; for 0, secret_raft. Any thread.
+  void note_wrong_call(std::uint64_t token, const std::string& remote);
 
  private:
   using Done = std::function<void(const base::Result<base::Json>&)>;  // any thread
@@ -40,6 +43,7 @@ class CallService {
 
   node::Node& node_;
   LiveSecrets& secrets_;
+  audit::Log& audit_;
   base::Lane& loop_;
   base::Lane& maintenance_;
 };

@@ -24,6 +24,7 @@
 #include "base/text/integer.h"
 #include "base/text/quoting.h"
 #include "node/storage/own_files.h"
+#include "server/audit/file.h"
 
 namespace server {
 namespace {
@@ -73,6 +74,7 @@ bool of_node(const std::filesystem::path& path) {
   // Marks (server/mark.h) are empty, unlike a program's users.db. One may just have gone.
   if (struct stat info{}; name.starts_with("users.") || name.starts_with("writers."))
     return ::lstat(path.c_str(), &info) != 0 || info.st_size == 0;
+  if (name.starts_with(audit::kFileName)) return audit::is_audit_file(path);  // a program may have one too
   const std::string_view stem =
       base::without_suffix(std::string_view(name).substr(0, name.find(".aside-")), {".tmp", ".mark"});
   return std::find(std::begin(kNames), std::end(kNames), stem) != std::end(kNames);

@@ -90,6 +90,8 @@ base::Status place_paths(const std::string& file, const std::string& text, node:
       {"tls_raft_cert", &config.tls_raft_cert},   {"tls_api_key", &config.tls_api_key},
       {"tls_api_cert", &config.tls_api_cert},     {"tls_ca", &config.tls_ca}};
   for (const auto& [key, path] : paths) *path = place_path(key, *path, file, config, warnings);
+  if (config.audit_log != "stderr" && config.audit_log != "none")
+    config.audit_log = absolute_of(place_path("audit_log", config.audit_log, file, config, warnings));
   for (std::string& path : config.extensions) path = place_path("extensions", path, file, config, warnings);
   if (const std::string kind = "file:"; config.backup_restore.starts_with(kind))
     config.backup_restore =

@@ -15,6 +15,7 @@
 #include "exec/extensions.h"
 #include "net/http_client.h"
 #include "pages/tx.h"
+#include "server/audit/file.h"
 #include "server/backup/store/store.h"
 #include "server/start/config_line.h"
 #include "server/start/data_dir_access.h"
@@ -42,8 +43,9 @@ base::Result<Inputs> read_each_input(const node::Config& config) {
   if (!config.s3_url.empty()) HQL_TRY(backup::open_s3(base::posix_env(), backup::s3_place(config)));
   std::vector<base::Error> faults = certificates->faults();
   const base::Status folder = config.backup_dir.empty() ? base::ok() : check_writable("backup_dir", config.backup_dir);
-  for (const base::Status& each : {folder, check_url("s3_url", config.s3_url),
-                                   check_url("webhook_url", config.webhook_url), check_webhook_db(config)})
+  for (const base::Status& each :
+       {folder, check_url("s3_url", config.s3_url), check_url("webhook_url", config.webhook_url),
+        check_webhook_db(config), audit::check_path(config)})
     if (!each) faults.push_back(each.error());
   return Inputs{std::move(certificates), readers, std::move(backups), std::move(faults)};
 }

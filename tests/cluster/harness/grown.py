@@ -1,6 +1,7 @@
 """Machines without a configuration that become a cluster by a join token, and HTTPS requests to their nodes."""
 import contextlib
 import http.client
+import json
 import os
 import ssl
 import subprocess
@@ -90,6 +91,11 @@ class Folder:
     def kill(self):
         self.process.kill()
         self.process.wait()
+
+    def audited(self, action):
+        """(outcome, details) of each such line of the audit log."""
+        with open(os.path.join(self.data_dir, "audit.log"), encoding="ascii") as log:
+            return [(line["outcome"], line.get("details", {})) for line in map(json.loads, log) if line["audit"] == action]
 
     def log(self):
         with open(self.log_path, encoding="utf-8", errors="replace") as log:

@@ -78,6 +78,8 @@ def one_command_rotates_a_grown_cluster(workspace):
         assert ask_on(kept_open, old_password) == 401
     assert one.sql("SELECT count(*) FROM t") == [str(len(rows))]
     assert [each.status()["last_error"] for each in machines if "HQL_AUTH" in each.status()["last_error"]] == []
+    assert [details["step"] for _, details in three.audited("secret_rotate") if details["key"] == "secret_raft"] == ["begin", "finish"]
+    assert password not in Path(two.data_dir, "audit.log").read_text()
     late = Folder(workspace, "late")
     assert "older than a rotation" in late.call("serve", "--token", token, "--address", late.address, code=None).stderr
 

@@ -96,6 +96,10 @@ def wrong_tokens_are_refused(workspace):
     assert "supplies `node_id`" in new.call("serve", "--token", token, code=3, HQL_NODE_ID="5").stderr
     assert "there is no node" in new.call("token", code=1).stderr
     new.join(token).stop()
+    wait_until(lambda: one.audited("token_use")[-1] == ("ok", {"token": token.split(".")[1], "member": "2"}), "the line of the join")
+    assert [outcome for outcome, _ in one.audited("token_use")[:-1]] == ["refused"] * 8
+    assert [len(one.audited(action)) for action in ("token_create", "token_revoke")] == [3, 1]
+    assert token.split(".")[3][:32] not in Path(one.data_dir, "audit.log").read_text()
     assert "belongs to another cluster" in new.serve("--token", foreign).log()
 
     owner = Folder(workspace, "owner")
