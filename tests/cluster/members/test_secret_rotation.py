@@ -121,7 +121,7 @@ def variables_rotate_by_two_rolling_restarts(workspace):
     cluster.leader().execute("CREATE TABLE t(x)")
     new = {"HQL_SECRET_RAFT": NEW, "HQL_SECRET_API": NEW}
     for variables, accepted in ((new | {"HQL_SECRET_RAFT_PREVIOUS": OLD, "HQL_SECRET_API_PREVIOUS": OLD}, [200, 200]), (new, [401, 200])):
-        for server, other in zip(cluster.servers, cluster.servers[1:] + cluster.servers[:1]):
+        for server, other in zip(cluster.servers, cluster.servers[1:] + cluster.servers[:1], strict=True):
             with writing(lambda other=other: other.execute("INSERT INTO t VALUES (1)")):
                 restart(cluster, server, **variables)
             assert logins(server) == accepted
