@@ -32,6 +32,8 @@
 #include "vfs/activity/board.h"
 #include "vfs/activity/served_statement.h"
 #include "vfs/boundary.h"
+#include "vfs/lock/busy_wait.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim.h"
 
 namespace exec {
@@ -139,6 +141,10 @@ class SqlExecutor final : public node::Executor {
 
   bool needs_own_batch(const ExecuteRequest& request) const override { return wants_own_batch(request.body); }
 
+  bool is_of_migration(const ExecuteRequest& request) const override {
+    return has_fence(request.body, vfs::kExclusiveInitLock);
+  }
+
   void interrupt() override {
     interrupted_.store(true);
     base::MutexLock lock(mutex_);
@@ -172,6 +178,11 @@ class SqlExecutor final : public node::Executor {
   }
   void tell(Stage stage, std::size_t request = 0, base::Micros until = 0) const {
     if (params_.progress) params_.progress({stage, static_cast<std::uint32_t>(request), until});
+  }
+  // The shim's busy handler, until the batch is interrupted.
+  static int on_busy(void* self, int count) noexcept {
+    const auto& executor = *static_cast<const SqlExecutor*>(self);
+    return executor.interrupted_.load() ? 0 : vfs::busy_handler(executor.db_, count);
   }
   base::Status open();
   void close();
@@ -226,6 +237,7 @@ base::Status SqlExecutor::open() {
   if (statements->broken()) return base::Error{base::Code::kSql, "out of memory", SQLITE_NOMEM};
   run_ = statements.get();
   db_ = run_->db();
+  sqlite3_busy_handler(db_, on_busy, this);
   const base::MutexLock lock(mutex_);
   statements_ = std::move(statements);
   return {};
@@ -395,6 +407,7 @@ BatchResult SqlExecutor::refused(std::vector<Job>& jobs, vfs::OutcomeKind kind, 
 }
 
 BatchResult SqlExecutor::run_batch(std::vector<ExecuteRequest> batch) {
+  mark_.migrates = batch.size() == 1 && is_of_migration(batch.front());
   std::vector<Job> jobs;
   jobs.reserve(batch.size());
   for (auto& request : batch) {

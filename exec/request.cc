@@ -155,6 +155,14 @@ base::Result<std::uint8_t> decode_head(base::Reader& in, Request& request) {
 
 }  // namespace
 
+bool has_fence(base::ByteView request, std::string_view lock) {
+  if (!wants_own_batch(request)) return false;
+  base::Reader in(request);
+  Request head;
+  const auto names_lock = [lock](const cache::Fence& fence) { return fence.key == lock; };
+  return decode_head(in, head) && std::any_of(head.fences.begin(), head.fences.end(), names_lock);
+}
+
 std::string first_sql(base::ByteView request, std::size_t size_max) {
   base::Reader in(request);
   Request head;

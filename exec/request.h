@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <variant>
 #include <vector>
 
@@ -87,6 +88,8 @@ base::Error explain_refused_references(base::Error error);
 
 // Whether the encoded request has a fence: its transaction is for it alone. Reads only its beginning; hostile input (R18).
 bool wants_own_batch(base::ByteView request);
+// Whether one of those fences names this lock.
+bool has_fence(base::ByteView request, std::string_view lock);
 // The beginning of the first SQL text of an encoded request, without decoding its values. Hostile input (R18).
 std::string first_sql(base::ByteView request, std::size_t size_max);
 // How long its statements may run together. They end a little earlier than their caller gives up, so that the caller still gets the reason.

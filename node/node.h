@@ -49,7 +49,8 @@ struct MemberStatus {
   std::string api_addr;
   bool reachable = false;
   base::Index match;
-  base::Format format = 0;  // the newest that it understands; 0: it is not reachable
+  base::Format format = 0;        // the newest that it understands; 0: it is not reachable
+  std::optional<int> level = {};  // node::Level; nothing: it is not reachable, or has not announced it yet
 };
 
 struct DatabaseStatus {

@@ -71,6 +71,7 @@ void NodeImpl::release_lease(DatabaseId db, base::LeaseId lease, bool wrote) {
 // Encodes on the caller's thread; only the proposal itself is the loop's.
 void NodeImpl::submit(vfs::Submission submission, std::function<void(Outcome)> done) {
   if (submission.tx.header.part_count == 0) submission.tx.header.origin = site_.next_origin();
+  if (const Status held = rooms_->databases.add_hold(submission.tx); !held) return done(not_applied(held.error()));
   auto proposal = make_proposal(submission);
   if (!proposal) return done(not_applied(proposal.error()));
   proposal->done = std::move(done);

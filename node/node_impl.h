@@ -107,6 +107,7 @@ class NodeImpl final : public Node, public Hub {
   base::Status can_publish() override { return rooms_->disk_room.status(); }
   void acquire_lease(base::DatabaseId db, std::function<void(base::Result<vfs::Grant>)> done) override;
   bool leased_elsewhere(base::DatabaseId db) override;
+  bool is_held_by_migration(const std::string& database) override { return rooms_->databases.is_held(database); }
   bool holds_lease(base::DatabaseId db, const vfs::Grant& grant) override;
   bool lease_is_called_back(base::DatabaseId db) override;
   bool resume_lease(base::DatabaseId db, base::LeaseId lease) override;

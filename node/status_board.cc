@@ -41,6 +41,16 @@ DatabaseStatus status_of(const ImageRow& row) {
   return database;
 }
 
+// The first releases announce no level.
+std::optional<int> level_of(Member member, const Site& site, const Peers& peers) {
+  constexpr Micros kAnnouncedWithin = 2 * base::kSecond;
+  if (member == site.self) return static_cast<int>(Level::kNewest);
+  if (!peers.reachable(member)) return std::nullopt;
+  const Peer& peer = peers.all().at(member.id);
+  if (peer.level == Level::kBase && site.now() - peer.since < kAnnouncedWithin) return std::nullopt;
+  return static_cast<int>(peer.level);
+}
+
 bool loop_syncs_log(const Site& site) { return site.parts.log == site.parts.loop; }
 
 // A disk may stall for 5 s without being broken.
@@ -200,6 +210,7 @@ std::vector<MemberStatus> StatusBoard::members(const raft::Status& raft) const {
     for (const raft::PeerStatus& progress : raft.peers)
       if (progress.member == info.member) member.match = progress.match;
     if (info.member == site_.self) member.match = raft.durable;
+    member.level = level_of(info.member, site_, peers_);
     out.push_back(std::move(member));
   };
   // Who is only on the way to be a voter, by a change that is not committed, is shown as a learner: until then the cluster may still need

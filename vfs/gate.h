@@ -53,6 +53,9 @@ struct Submission {
   std::function<void()> sent = {};
 };
 
+// What a writer hears while OwnerGate::is_held_by_migration().
+inline constexpr char kHeldByMigration[] = "a migration (hiqlite run --init-exclusive) holds off other writers";
+
 // What every connection needs. The node implements it, and so does a process that is attached to one (vfs/process/attached.h).
 class Gate {
  public:
@@ -103,6 +106,8 @@ class OwnerGate : public Gate {
   virtual void release_lease(base::DatabaseId db, base::LeaseId lease, bool wrote) = 0;
   // The leader has said that this node will not get the lease soon. Any thread; calls nothing back.
   virtual bool leased_elsewhere(base::DatabaseId db) = 0;
+  // An exclusive migration has written to the database, and only its connections may write. Any thread; calls nothing back.
+  virtual bool is_held_by_migration(const std::string& /*database*/) { return false; }
   // False: that lease has ended since it was acquired. Any thread; calls nothing back.
   virtual bool holds_lease(base::DatabaseId db, const Grant& grant) = 0;
   // This node has the lease, and another node waits for it. Any thread; calls nothing back.

@@ -52,6 +52,7 @@ void set_autostart(std::function<base::Status()> start);
 // Marks the executor's connections. The entry of a transaction carries the requests of its batch (ARCHITECTURE 5.3).
 struct ExecutorMark {
   std::function<std::vector<pages::RequestRecord>()> requests;  // called when the commit is held
+  bool migrates = false;                                        // LockRequest::migrates, for the batch that runs
 };
 // While it exists, connections that this thread opens are marked as the executor's.
 class ExecutorScope {

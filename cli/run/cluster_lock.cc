@@ -14,6 +14,8 @@
 #include "cli/node_files.h"
 #include "client/exchange.h"
 #include "client/older_node.h"
+#include "client/rpc/queries.h"
+#include "node/cluster/hello.h"
 
 namespace cli {
 namespace {
@@ -37,9 +39,10 @@ std::uint64_t token_in(base::ByteView locks, const std::string& key) {
 
 }  // namespace
 
-ClusterLock::ClusterLock(std::string data_dir, std::string key, base::Micros lease)
+ClusterLock::ClusterLock(std::string data_dir, std::string key, std::string fence_key, base::Micros lease)
     : data_dir_(std::move(data_dir)),
       key_(std::move(key)),
+      fence_key_(std::move(fence_key)),
       lease_(lease),
       timer_({.term = lease / 5, .kill = lease / 20}),
       mark_(data_dir_, server::kSessions),
@@ -89,6 +92,16 @@ base::Result<bool> ClusterLock::is_held_with(std::uint64_t token) {
   return held != 0;
 }
 
+bool ClusterLock::take_fence_lock() {
+  if (fence_key_ == key_) return true;
+  const auto token = apply(cache::Lock{.key = fence_key_, .owner = {session_}, .session_timeout = lease_});
+  if (!token || base::is_null(*token)) return false;
+  // The command begins the session again if that has ended meanwhile, without the first lock.
+  const auto has_first = is_held_with(token_);
+  token_ = static_cast<std::uint64_t>(number_in(*token));
+  return has_first && *has_first;
+}
+
 void ClusterLock::acquire() {
   if (ending_) return;
   const auto token = try_lock();
@@ -101,8 +114,8 @@ void ClusterLock::acquire() {
   const auto counter = ask({.op = rpc::Op::kCounterGet, .text = key_});
   const auto former = counter ? rpc::decode_value(*counter) : counter.error();
   if (former && !base::is_null(*former)) usable_at_ = lease_clock() + number_in(*former) * base::kMillisecond;
-  lost_ = !former;
-  if (former) confirm();
+  lost_ = !former || !take_fence_lock();
+  if (!lost_) confirm();
 }
 
 // This writes nothing to the log.
@@ -180,6 +193,19 @@ void ClusterLock::release() {
   } else if (!lost_ && time_left() > lease_ / 2) {
     static_cast<void>(apply(cache::CounterRemove{key_}));
   }
+}
+
+base::Result<std::set<std::string>> members_without_holds(const std::string& data_dir) {
+  constexpr std::uint32_t kStatusMs = 5000;
+  HQL_ASSIGN(status, rpc::brief_status(client::socket_asker(data_dir, kStatusMs)));
+  std::set<std::string> older;
+  for (const base::Json& member : status["members"]) {
+    // Without the field, this machine's own node is the older one.
+    const base::Json id = member.value("id", base::Json());
+    const base::Json level = member.value("level", id == status["node_id"] ? base::Json(0) : base::Json());
+    if (level.is_number() && level < static_cast<int>(node::Level::kHolds)) older.insert("node " + base::dump_json(id));
+  }
+  return older;
 }
 
 }  // namespace cli

@@ -12,6 +12,7 @@
 #include <atomic>
 #include <cstdint>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "base/ids.h"
@@ -28,8 +29,8 @@ namespace cli {
 
 class ClusterLock {
  public:
-  // Begins to wait for it.
-  ClusterLock(std::string data_dir, std::string key, base::Micros lease);
+  // Begins to wait for it. `fence_key`: `key`, or a second lock that only the holder of `key` takes. It begins and ends with the first.
+  ClusterLock(std::string data_dir, std::string key, std::string fence_key, base::Micros lease);
   // Releases it: nothing may run under it any more.
   ~ClusterLock();
   ClusterLock(const ClusterLock&) = delete;
@@ -44,7 +45,7 @@ class ClusterLock {
   // Why the process under this lock had to end, for people.
   [[nodiscard]] std::string why_ended() const;
   // Once the lock was held.
-  [[nodiscard]] vfs::Fence fence() const { return {key_, token_.load()}; }
+  [[nodiscard]] vfs::Fence fence() const { return {fence_key_, token_.load()}; }
 
  private:
   // Its thread.
@@ -56,6 +57,7 @@ class ClusterLock {
   void set_end(base::Micros end);
   void note_trouble(std::string trouble);
   void extend(base::Micros asked, std::int64_t answer);
+  bool take_fence_lock();
   void acquire();
   void await_release(std::uint64_t token);
   void confirm();
@@ -63,6 +65,7 @@ class ClusterLock {
 
   const std::string data_dir_;
   const std::string key_;
+  const std::string fence_key_;
   const base::Micros lease_;
   const LeaseTimer timer_;
   client::SocketClient node_{data_dir_};
@@ -74,11 +77,14 @@ class ClusterLock {
   mutable base::Mutex mutex_;
   std::string trouble_ GUARDED_BY(mutex_);      // what keeps the next renewal from succeeding
   bool is_overdue_ GUARDED_BY(mutex_) = false;  // the process has got SIGTERM, so trouble_ stays
-  std::atomic<std::uint64_t> token_{0};
+  std::atomic<std::uint64_t> token_{0};         // of fence_key_, before any process runs
   std::atomic<base::Micros> valid_until_{0};
   std::atomic<bool> lost_{false};
   std::atomic<bool> ending_{false};
   std::unique_ptr<base::ThreadLane> lane_;
 };
+
+// The connected members that would write during --init-exclusive, as "node 2". Any thread.
+base::Result<std::set<std::string>> members_without_holds(const std::string& data_dir);
 
 }  // namespace cli

@@ -70,7 +70,8 @@ class Launch {
   Ending run() {
     if (!prepare_paths()) return *supervisor_.ending();
     if (parsed_.has("init")) {
-      const Ending ended = run_exclusive(kInitLock, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
+      const char* const fence_key = parsed_.has("init-exclusive") ? vfs::kExclusiveInitLock : kInitLock;
+      const Ending ended = run_exclusive(kInitLock, fence_key, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
       if (const int number = supervisor_.stop_signal(); number != 0) return {128 + number, number};
       if (ended.code != 0 && !supervisor_.ending())
         say("--init has failed with exit code " + std::to_string(ended.code) + "; the program is not started");
@@ -95,7 +96,7 @@ class Launch {
     const std::string name = parsed_.get("singleton");
     if (!name.empty())
       return run_exclusive(
-          kSingletonLock + name,
+          kSingletonLock + name, kSingletonLock + name,
           "standing by: " + name + " runs elsewhere, or its last lease has not ended, or there is no quorum",
           parsed_.words);
     const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment(nullptr), nullptr);
@@ -128,18 +129,32 @@ class Launch {
   }
 
   // Null: the launcher must end.
-  std::unique_ptr<ClusterLock> take_lock(const std::string& key, const std::string& waiting) {
+  std::unique_ptr<ClusterLock> take_lock(const std::string& key, const std::string& fence_key,
+                                         const std::string& waiting) {
     while (!supervisor_.ending()) {
-      auto lock = std::make_unique<ClusterLock>(data_dir_, key, key == kInitLock ? init_lease_ : singleton_lease_);
+      auto lock =
+          std::make_unique<ClusterLock>(data_dir_, key, fence_key, key == kInitLock ? init_lease_ : singleton_lease_);
       supervisor_.await_lock(*lock, waiting);
       if (!supervisor_.ending() && !lock->is_lost()) return lock;
     }
     return nullptr;
   }
 
+  // False: the launcher must end.
+  bool members_obey_holds() {
+    const auto older = supervisor_.await_quorum([data_dir = data_dir_] { return members_without_holds(data_dir); });
+    if (!older || older->empty()) return older.has_value();
+    return succeeds(base::make_error(base::Code::kRefused,
+                                     "--init-exclusive: " + *older->begin() +
+                                         " runs an earlier release, whose writers would not wait; upgrade every node "
+                                         "first, or leave the option out. --init was not run"));
+  }
+
   // The process starts again if its lock was lost.
-  Ending run_exclusive(const std::string& key, const std::string& waiting, const std::vector<std::string>& words) {
-    while (const auto lock = take_lock(key, waiting)) {
+  Ending run_exclusive(const std::string& key, const std::string& fence_key, const std::string& waiting,
+                       const std::vector<std::string>& words) {
+    if (fence_key != key && !members_obey_holds()) return *supervisor_.ending();
+    while (const auto lock = take_lock(key, fence_key, waiting)) {
       // The holder before may have created a database.
       if (const auto existing = supervisor_.await_quorum()) supervisor_.guard_paths(*existing);
       if (supervisor_.ending()) break;
@@ -174,7 +189,7 @@ class Launch {
   // The command of --init has the lock already.
   bool import_files(const std::vector<MappedPath>& files) {
     if (!parsed_.has("import") || std::none_of(files.begin(), files.end(), is_plain_file)) return true;
-    const auto lock = runs_init_ ? nullptr : take_lock(kInitLock, kInitWait);
+    const auto lock = runs_init_ ? nullptr : take_lock(kInitLock, kInitLock, kInitWait);
     const base::Connection host = runs_init_ || lock != nullptr ? attach() : nullptr;
     const auto count = std::count_if(files.begin(), files.end(), is_plain_file);
     std::ptrdiff_t done = 0;
@@ -286,6 +301,7 @@ std::string wrong_usage(const Parsed& parsed) {
     if (parsed.every.count(option) > 1) return "--" + std::string(option) + " is given twice";
     if (parsed.has(option) && parsed.get(option).empty()) return "--" + std::string(option) + " is empty";
   }
+  if (parsed.has("init-exclusive") && !parsed.has("init")) return "--init-exclusive is for --init: add --init COMMAND";
   if (parsed.get("singleton").size() > kSingletonNameMax) return "--singleton: NAME is longer than 64 bytes";
   if (parsed.has("lease-ms") && !parsed.has("singleton") && !parsed.has("init") && !parsed.has("import"))
     return "--lease-ms is for --singleton, --init and --import";

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "node/forward/first_page.h"
+#include "node/write/migration_hold.h"
 
 namespace node {
 namespace {
@@ -101,6 +102,7 @@ void Databases::restore(RecoveredNode& recovered) {
   replicated_ahead_ = ledger_.shared()->replicated_time() - site_.now();
   for (const Decision& decision : recovered.decisions) applying_.enqueue(decision);
   applying_.set_decided(ledger_.at().index);
+  may_be_held_ = migration_runs(*ledger_.shared());
   known_at_start_ = ledger_.at().index;
   commit_index_ = known_at_start_.value;
   applied_index_ = applying_.applied().value;
@@ -142,6 +144,8 @@ Decision Databases::decide(const base::Entry& entry) {
       creating_.erase(decision.name);
       break;
     case Effect::kCommands:
+      may_be_held_ = migration_runs(*ledger_.shared());
+      break;
     case Effect::kNone:
       break;
   }
@@ -191,6 +195,7 @@ void Databases::jump(const Catalogue& catalogue, std::shared_ptr<cache::State> s
     if (ledger_.find(id) == nullptr) leases_.remove(id);
   for (const auto& [id, database] : ledger_.databases()) leases_.add(id, database.last);
   applying_.jump(catalogue);
+  may_be_held_ = migration_runs(*ledger_.shared());
   commit_index_ = catalogue.at.index.value;
   ledger_.shared()->withheld().enable();
   update_withheld();
@@ -385,6 +390,19 @@ void Databases::expire() {
 std::shared_ptr<cache::State> Databases::shared_for_readers() const {
   base::MutexLock lock(names_mutex_);
   return shared_;
+}
+
+bool Databases::is_held(const std::string& name) const {
+  return may_be_held_.load() && node::is_held(*shared_for_readers(), name);
+}
+
+Status Databases::add_hold(pages::Tx& tx) const {
+  if (!is_of_migration(tx.header)) return {};
+  const Index decided = committed();
+  const base::MutexLock lock(names_mutex_);
+  for (const auto& [name, id] : names_)
+    if (id == tx.header.db) return node::add_hold(tx, name, *shared_, decided);
+  return {};  // it was dropped, so the transaction will be void
 }
 
 std::optional<DatabaseId> Databases::find(const std::string& name) const {

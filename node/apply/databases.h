@@ -113,6 +113,9 @@ class Databases {
   [[nodiscard]] bool may_open(const std::string& name, base::DatabaseId db) const {
     return find(name) == db && applying_.is_filled(db);
   }
+  // As the functions of node/write/migration_hold.h. add_hold() leaves the transactions of others as they are.
+  [[nodiscard]] bool is_held(const std::string& name) const;
+  base::Status add_hold(pages::Tx& tx) const;
   [[nodiscard]] base::Index committed() const { return base::Index{commit_index_.load(std::memory_order_acquire)}; }
   // Since the start of this node: write transactions of the cluster that took effect, and commands of the shared state.
   [[nodiscard]] std::uint64_t transactions() const { return transactions_.load(std::memory_order_relaxed); }
@@ -154,6 +157,7 @@ class Databases {
   std::atomic<std::uint64_t> transactions_{0};
   std::atomic<std::uint64_t> commands_{0};
   std::atomic<base::Micros> replicated_ahead_{0};  // of this node's clock
+  std::atomic<bool> may_be_held_{false};           // false: no exclusive migration runs
   mutable base::Mutex names_mutex_;
   std::map<std::string, base::DatabaseId> names_ GUARDED_BY(names_mutex_);
   std::shared_ptr<cache::State> shared_ GUARDED_BY(names_mutex_);  // the ledger's; shared with its readers

@@ -280,6 +280,7 @@ void Execution::progressed() {
       line.unapplied = {};
       line.gathering.approaches(hooks_.now());
     }
+    make_way_for_migration(db, line);
     if (!line.running && !line.queue.empty()) ids.push_back(db);
   }
   for (const DatabaseId db : ids) pump(db);
@@ -371,6 +372,9 @@ void Execution::pump(DatabaseId db) {
     retire_idle(kExecutorIdle, factory_.keep_max());  // not this one: something is queued
     line.executor = factory_.make(database->name, db);
   }
+  if (hooks_.held(database->name))
+    std::stable_partition(line.queue.begin(), line.queue.end(),
+                          [&line](const Queued& queued) { return line.executor->is_of_migration(queued.request); });
   if (gathers(db, line)) return;
   std::vector<Queued> batch = next_batch(db, line);
   if (!batch.empty()) run(*database, std::move(batch));
@@ -403,9 +407,11 @@ std::vector<Execution::Queued> Execution::next_batch(DatabaseId db, Line& line) 
   std::vector<Queued> batch;
   std::size_t bytes = 0;
   const std::size_t count_max = line.batch_max != 0 ? line.batch_max : kBatchCountMax;
+  const bool held = is_held(db);
   bool complete = false;
   while (!line.queue.empty() && batch.size() < count_max && !complete) {
     Queued& next = line.queue.front();
+    if (held && !line.executor->is_of_migration(next.request)) break;
     const std::size_t size = next.request.body.size();
     const bool alone = line.executor->needs_own_batch(next.request);
     const bool elsewhere = !batch.empty() && (next.request.deaths == 0) != (batch.front().request.deaths == 0);
@@ -463,6 +469,19 @@ void Execution::watch(DatabaseId db, Line& line) {
   hooks_.blocked(*line.blocked);
   if (hooks_.another_can_lead()) return;  // which runs the others of the batch
   for (const Queued& queued : line.batch) refuse(queued.request.origin, blocked_by(*line.blocked));
+}
+
+bool Execution::is_held(DatabaseId db) const {
+  const Ledger::Database* const database = hooks_.ledger().find(db);
+  return database != nullptr && hooks_.held(database->name);
+}
+
+// A batch that began before the hold waits for the write lock, and the migration's requests would wait behind it. It goes back into the queue.
+void Execution::make_way_for_migration(DatabaseId db, Line& line) {
+  if (line.batch.empty() || line.proposed || !is_held(db)) return;
+  if (line.executor->is_of_migration(line.batch.front().request)) return;
+  line.given_up = true;
+  line.last->interrupt();
 }
 
 // A batch may wait for the write lock, or for one of its statements, for longer than the callers of its other requests do.
@@ -657,6 +676,7 @@ void Execution::tick() {
   create_again();
   retire_idle(kExecutorIdle, lines_.size());
   for (auto& [db, line] : lines_) {
+    make_way_for_migration(db, line);
     withdraw_late(db, line);
     const std::optional<Error> stopped = line.blocked ? blocked_by(*line.blocked) : hooks_.stopped(db);
     const auto why = [&, id = db](const Queued& queued) { return stopped ? *stopped : not_run_in_time(id, queued); };

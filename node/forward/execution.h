@@ -52,6 +52,8 @@ class Execution {
     // Destroys an executor where that may block, and not on its own thread (which may be the loop just now).
     std::function<void(std::shared_ptr<Executor>)> retire;
     std::function<void(const Blocked&)> blocked;  // told once
+    // As Databases::is_held().
+    std::function<bool(const std::string& name)> held = [](const std::string&) { return false; };
   };
   Execution(ExecutorFactory& factory, Hooks hooks) : factory_(factory), hooks_(std::move(hooks)) {}
 
@@ -135,6 +137,8 @@ class Execution {
   std::vector<Queued> next_batch(base::DatabaseId db, Line& line);
   void run(const Ledger::Database& database, std::vector<Queued> batch);
   void watch(base::DatabaseId db, Line& line);
+  [[nodiscard]] bool is_held(base::DatabaseId db) const;
+  void make_way_for_migration(base::DatabaseId db, Line& line);
   void withdraw_late(base::DatabaseId db, Line& line);
   base::Error not_run_in_time(base::DatabaseId db, const Queued& queued);
   std::string note_not_run(base::DatabaseId db, const Queued& queued);  // as ExecutorFactory::note_timeout()

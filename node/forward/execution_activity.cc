@@ -8,7 +8,9 @@ namespace node {
 
 std::string Execution::note_not_run(base::DatabaseId db, const Queued& queued) {
   const Ledger::Database* const database = hooks_.ledger().find(db);
-  return database != nullptr ? factory_.note_timeout(database->name, queued.request) : "";
+  if (database == nullptr) return "";
+  const std::string holder = factory_.note_timeout(database->name, queued.request);
+  return is_held(db) ? std::string("; ") + vfs::kHeldByMigration + holder : holder;
 }
 
 base::Error Execution::not_run_in_time(base::DatabaseId db, const Queued& queued) {

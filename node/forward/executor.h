@@ -60,6 +60,8 @@ class Executor {
   virtual void run(std::vector<ExecuteRequest> batch, std::function<void(BatchResult)> done) = 0;
   // Whether the request must be the only one of its batch. Loop lane; cheap.
   [[nodiscard]] virtual bool needs_own_batch(const ExecuteRequest& /*request*/) const { return false; }
+  // Whether the command of `hiqlite run --init-exclusive` has sent it. Such a request needs its own batch. Loop lane.
+  [[nodiscard]] virtual bool is_of_migration(const ExecuteRequest& /*request*/) const { return false; }
   // No batch will come any more: closes what it has open, soon. It is destroyed later. Must not block.
   virtual void retire() {}
   // Rolls back a batch that has proposed nothing (a later term was seen, R7). A runaway statement is the executor's own to end.

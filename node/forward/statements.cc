@@ -60,6 +60,7 @@ Execution::Hooks Statements::execution_hooks() {
   hooks.stopped = [this](base::DatabaseId db) { return databases_.stopped_here(db); };
   hooks.create = [this](const std::string& name) { return databases_.create_empty(name); };
   hooks.dropping = [this](base::DatabaseId db) { return databases_.dropping(db); };
+  hooks.held = [this](const std::string& name) { return databases_.is_held(name); };
   hooks.read_index = [this](auto done) { reads_.index(std::move(done)); };
   hooks.may_take = [this] { return databases_.may_propose(); };
   hooks.another_can_lead = [this] { return driver_.core().can_leave_disk(); };

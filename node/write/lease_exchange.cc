@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/planted_bug.h"
+#include "node/write/migration_hold.h"
 
 namespace node {
 namespace {
@@ -329,6 +330,16 @@ base::Status LeaseExchange::append(const Proposal& proposal) {
   return base::ok();
 }
 
+// A node of an earlier release does not make its writers wait for a migration.
+base::Status LeaseExchange::check_hold(Member origin, const Proposal& proposal) const {
+  if (proposal.kind != Proposal::Kind::kTransaction || peers_.level_of(origin) >= Level::kHolds) return {};
+  const Ledger::Database* const database = databases_.ledger().find(proposal.db);
+  if (database == nullptr || !databases_.is_held(database->name)) return {};
+  if (const auto header = pages::decode_tx_header(*proposal.payload); header && is_of_migration(*header)) return {};
+  return base::make_error(Code::kBusy,
+                          "database " + database->name + ": " + vfs::kHeldByMigration + "; nothing was written");
+}
+
 void LeaseExchange::on_proposal(const Peer& from, const Frame& frame) {
   const auto proposal = decode_proposal(frame.body);
   const Member member = from.member;
@@ -344,6 +355,8 @@ void LeaseExchange::on_proposal(const Peer& from, const Frame& frame) {
   } else if (!desk_.take_part(proposal->db, member, proposal->lease, proposal->origin, aborts)) {
     return refuse(member, *proposal, true, lease_ended());
   }
+  if (const base::Status free = check_hold(member, *proposal); !free)
+    return refuse(member, *proposal, false, free.error());
   const base::Status appended = append(*proposal);
   if (appended || aborts) return;
   refuse(member, *proposal, appended.error().code == Code::kNotLeader, appended.error());

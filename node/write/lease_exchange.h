@@ -101,6 +101,7 @@ class LeaseExchange {
   [[nodiscard]] bool leads() const { return leader_ && leader_->leader == site_.self.id; }
   void append_own(const Proposal& proposal);
   base::Status append(const Proposal& proposal);
+  [[nodiscard]] base::Status check_hold(base::Member origin, const Proposal& proposal) const;
   void send();
   void send_later();
   // The outcome of a transaction that was sent stays unknown here.

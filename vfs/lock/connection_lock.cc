@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
+#include "vfs/process/launcher_fence.h"
 #include "vfs/shim/held_commit.h"
 #include "vfs/shim/interrupt.h"
 #include "vfs/shim/last_error.h"
@@ -71,6 +72,8 @@ base::Result<Tip> ConnectionLock::ask(LockRequest request, const LockWait& wait)
   HQL_TRY(node.gate().still_alive());
   request.mode = connection_.mode;
   request.single_threaded = is_single_threaded();
+  request.migrates = connection_.is_executor() ? connection_.mark->migrates
+                                               : connection_.fence && connection_.fence->lock == kExclusiveInitLock;
   auto tip =
       connection_.database->lock(connection_, request, {[&] { return node.stopped() || wait.give_up(); }, wait.extend});
   if (!tip && node.stopped()) return node.stopped_error();

@@ -100,6 +100,8 @@ void Pipeline::join(Client who, Change change, const Files& files, const HashOf&
     calls_.push_back([done, why] { done({{OutcomeKind::kNotApplied, {}, why}}); });
   };
   const bool had_lock = writer() == who;
+  // The node adds the migration's hold as a command. No other writer may begin before the log has decided that.
+  change.alone = change.alone || lock_.holder_migrates();
   lock_.release(who);
   pages::TxHeader& header = change.tx.header;
   if (!files.usable) return reject(files.usable.error());
@@ -327,7 +329,7 @@ void Pipeline::not_published(const base::Error& why) {
 // --- the lease ------------------------------------------------------------------------------------------------------------
 
 bool Pipeline::needs_lease() const {
-  return !lock_.is_free() || (lock_.has_waiters() && groups_.empty() && !lent_) ||
+  return !lock_.is_free() || (lock_.has_candidate() && groups_.empty() && !lent_) ||
          (!groups_.empty() && groups_.back().state < State::kSent);
 }
 

@@ -9,6 +9,13 @@ namespace vfs {
 using base::Code;
 using base::Micros;
 
+namespace {
+
+// Nothing announces the end of a migration's hold. So a pipeline with waiters looks this often.
+constexpr Micros kHoldCheckEvery = 50 * base::kMillisecond;
+
+}  // namespace
+
 void Pipeline::lock(Client who, LockRequest request, const Files& files, WriteLock::Done done) {
   if (!request.mode) request.mode = parts_.gate->pipeline();
   if (request.since == LockRequest::kBeforeAll) resend_until_ = 0;
@@ -21,12 +28,16 @@ void Pipeline::lock(Client who, LockRequest request, const Files& files, WriteLo
 void Pipeline::serve_waiters(const Files& files) {
   if (lock_.state() == WriteLock::State::kReserved) lock_.end_reservation(parts_.gate->now());
   if (lock_.has_waiters() && !files.usable) refuse(lock_.take_all(parts_.gate->now()), files.usable.error());
-  if (lock_.has_waiters() && lock_.is_free() && prepare_grant(files)) grant(lock_.grant(parts_.gate->now()), files);
+  // After `files` were read: the node decides a transaction, and so its hold, before it publishes it.
+  const bool held = lock_.has_waiters() && parts_.gate->is_held_by_migration(parts_.name);
+  lock_.set_held_by_migration(held);
+  if (held) advance_at(parts_.gate->now() + kHoldCheckEvery);
+  if (lock_.has_candidate() && lock_.is_free() && prepare_grant(files)) grant(lock_.grant(parts_.gate->now()), files);
   if (lock_.has_waiters()) end_overdue_waits(files);
   if (lock_.state() == WriteLock::State::kReserved) advance_at(lock_.held_since() + kReservationMax);
 }
 
-// True: the first waiter can begin now. Otherwise this asks for what is missing.
+// True: the first candidate can begin now. Otherwise this asks for what is missing.
 bool Pipeline::prepare_grant(const Files& files) {
   if (files.lent) return false;
   if (resend_until_ != 0 && parts_.gate->now() < resend_until_) {
@@ -79,8 +90,12 @@ void Pipeline::end_overdue_waits(const Files& files) {
     if (const base::Status room = parts_.gate->can_publish(); !room) return refuse(lock_.take_all(now), room.error());
     advance_at(now + kStall);  // nothing announces a full disk or a call back
   }
-  if (auto overdue = lock_.take_overdue(now, busy_elsewhere); !overdue.empty())
-    refuse(std::move(overdue), overdue_error(files, busy_elsewhere));
+  for (WriteLock::Waiter& waiter : lock_.take_overdue(now, busy_elsewhere)) {
+    const base::Error why = lock_.holds_off(waiter.request)
+                                ? error(Code::kBusy, std::string(kHeldByMigration) + "; nothing was written")
+                                : overdue_error(files, busy_elsewhere);
+    calls_.push_back([done = std::move(waiter.done), why] { done(why); });
+  }
   if (lock_.has_waiters()) advance_at(lock_.next_overdue(busy_elsewhere));
 }
 

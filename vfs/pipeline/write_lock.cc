@@ -15,13 +15,19 @@ bool has_older_request(const WriteLock::Waiter& a, const WriteLock::Waiter& b) {
 
 }  // namespace
 
-std::optional<PipelineMode> WriteLock::next_mode() const {
-  if (!is_free()) return held_.mode;
-  return queue_.empty() ? std::nullopt : queue_.front().request.mode;
+std::deque<WriteLock::Waiter>::const_iterator WriteLock::first_candidate() const {
+  return std::find_if(queue_.begin(), queue_.end(), [this](const Waiter& each) { return !holds_off(each.request); });
 }
 
+std::optional<PipelineMode> WriteLock::next_mode() const {
+  if (!is_free()) return held_.mode;
+  const auto next = first_candidate();
+  return next == queue_.end() ? std::nullopt : next->request.mode;
+}
+
+// A waiter that is held off would gain nothing from the end of the holder's transaction.
 base::Micros WriteLock::wanted_at(base::Micros now) const {
-  const auto writes = [](const Waiter& waiter) { return !waiter.request.reserves; };
+  const auto writes = [this](const Waiter& waiter) { return !waiter.request.reserves && !holds_off(waiter.request); };
   return std::any_of(queue_.begin(), queue_.end(), writes) ? now : refused_at_;
 }
 
@@ -40,9 +46,10 @@ void WriteLock::enqueue(Waiter waiter) {
 
 WriteLock::Waiter WriteLock::grant(base::Micros now) {
   CHECK(is_free());
-  CHECK(!queue_.empty());
-  Waiter first = std::move(queue_.front());
-  queue_.pop_front();
+  const auto next = queue_.begin() + (first_candidate() - queue_.cbegin());
+  CHECK(next != queue_.end());
+  Waiter first = std::move(*next);
+  queue_.erase(next);
   state_ = first.request.reserves ? State::kReserved : State::kLocked;
   holder_ = first.who;
   held_ = first.request;
@@ -78,6 +85,9 @@ void WriteLock::end_reservation(base::Micros now) {
 // Patience begins anew with each holder. So a queue of short transactions moves without errors and retries.
 base::Micros WriteLock::overdue_at(const Waiter& waiter, bool busy_elsewhere) const {
   const LockRequest& request = waiter.request;
+  // A reservation is for a transaction that reads, and no reader waits for a migration.
+  if (holds_off(request))
+    return std::min(request.deadline, waiter.asked_at + (request.reserves ? 0 : request.patience));
   if (state_ != State::kLocked && !busy_elsewhere) return request.deadline;
   const base::Micros from =
       busy_elsewhere ? waiter.asked_at : std::clamp(held_since_, waiter.asked_at, waiter.asked_at + kStall);
@@ -96,7 +106,7 @@ std::vector<WriteLock::Waiter> WriteLock::take_if(base::Micros now, const std::f
       ++waiter;
       continue;
     }
-    if (!waiter->request.reserves) refused_at_ = now;
+    if (!waiter->request.reserves && !holds_off(waiter->request)) refused_at_ = now;
     taken.push_back(std::move(*waiter));
     waiter = queue_.erase(waiter);
   }

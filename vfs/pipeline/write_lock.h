@@ -10,6 +10,7 @@
 //
 // Threads, attached processes and the executor wait in the same queue, the oldest request first. The class has no thread and
 // reads no clock. Its Pipeline decides when a grant is possible, because a grant needs the write lease.
+// While an exclusive migration holds the database, all other waiters are *held off*: they keep their places, and grants pass them by.
 #pragma once
 
 #include <algorithm>
@@ -43,14 +44,19 @@ class WriteLock {
   [[nodiscard]] base::Micros worked() const { return worked_; }
   void note_work(base::Micros time) { worked_ = std::max(worked_, time); }
   [[nodiscard]] bool has_waiters() const { return !queue_.empty(); }
-  // The mode of the holder, or else of the first waiter.
+  // Whether a waiter is not held off.
+  [[nodiscard]] bool has_candidate() const { return first_candidate() != queue_.end(); }
+  void set_held_by_migration(bool held) { held_by_migration_ = held; }
+  [[nodiscard]] bool holds_off(const LockRequest& request) const { return held_by_migration_ && !request.migrates; }
+  [[nodiscard]] bool holder_migrates() const { return !is_free() && held_.migrates; }
+  // The mode of the holder, or else of the first candidate.
   [[nodiscard]] std::optional<PipelineMode> next_mode() const;
   // The last moment at which a writer waited. 0: none ever did.
   [[nodiscard]] base::Micros wanted_at(base::Micros now) const;
 
   // `waiter.who` must neither hold the lock nor wait for it. A reservation of the same thread ends, and the waiter gets its place.
   void enqueue(Waiter waiter);
-  // Gives the free lock to the first waiter, and returns that waiter.
+  // Gives the free lock to the first candidate, and returns that waiter.
   Waiter grant(base::Micros now);
   // Turns the reservation of `who` into the lock. False: `who` has no reservation.
   bool upgrade(Client who, base::Micros now);
@@ -72,11 +78,13 @@ class WriteLock {
   void check_invariants() const;
 
  private:
+  [[nodiscard]] std::deque<Waiter>::const_iterator first_candidate() const;
   [[nodiscard]] base::Micros overdue_at(const Waiter& waiter, bool busy_elsewhere) const;
   std::vector<Waiter> take_if(base::Micros now, const std::function<bool(const Waiter&)>& leaves);
   void set_free();
 
   State state_ = State::kFree;
+  bool held_by_migration_ = false;
   Client holder_ = nullptr;
   LockRequest held_;  // the request of the holder
   base::Micros held_since_ = 0;

@@ -12,6 +12,8 @@ namespace vfs {
 inline constexpr char kLauncherFenceVariable[] = "HIQLITE_RUN_FENCE";
 // The lock of --init and --import. One for the cluster: two programs may share some of their databases.
 inline constexpr char kInitLock[] = "hiqlite-run/init";
+// With --init-exclusive the launcher has this lock too, in the same session, and it is the fence of --init (node/write/migration_hold.h).
+inline constexpr char kExclusiveInitLock[] = "hiqlite-run/init-exclusive";
 
 // The value of that variable. `data_dir` is absolute.
 std::string launcher_fence_text(const std::string& data_dir, const Fence& fence);

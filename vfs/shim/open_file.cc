@@ -186,7 +186,8 @@ base::Status open_managed(const Opening& opening, sqlite3_file* file, int* out_f
   connection->failure.exits = request.lost_write == LostWrite::kExit;
   connection->level = request.level;
   connection->fence = of_launcher ? of_launcher : request.fence;
-  if (of_launcher && of_launcher->lock == kInitLock) connection->activity.work().set_kind(WorkMeter::Kind::kInit);
+  if (of_launcher && (of_launcher->lock == kInitLock || of_launcher->lock == kExclusiveInitLock))
+    connection->activity.work().set_kind(WorkMeter::Kind::kInit);
   connection->mode = executor_mark != nullptr ? PipelineMode::kOff : request.pipeline;
   if (auto attached = database->attach(*connection); !attached) {
     lower_file->pMethods->xClose(lower_file);

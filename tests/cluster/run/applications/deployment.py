@@ -301,7 +301,7 @@ class Deployment:
         """`name`: a folder in the workspace, for a scene with several deployments."""
         self.application = application
         self.notes = []  # acknowledged
-        self.options = ["--init", application.init]
+        self.options = ["--init", application.init, "--init-exclusive"]
         self.plain_versions = None
         self.folder = os.path.join(workspace.path, name)
         template = os.path.join(self.folder, "template")
