@@ -95,7 +95,8 @@ enum class Level : std::uint8_t {
   kActivity = 3,      // FrameKind::kActivity, Forward::client
   kRenewals = 4,      // FrameKind::kRenewal
   kStaging = 5,       // LeaseWord::Kind::kStaged
-  kNewest = kStaging,
+  kHolds = 6,         // no message: it obeys the hold of a migration (node/write/migration_hold.h)
+  kNewest = kHolds,
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase, base::NodeId source = {});

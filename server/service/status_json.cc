@@ -96,7 +96,8 @@ Json row_of(const node::MemberStatus& member) {
           {"api_addr", member.api_addr},
           {"reachable", member.reachable},
           {"match_index", member.match.value},
-          {"format", member.format != 0 ? Json(member.format) : Json(nullptr)}};
+          {"format", member.format != 0 ? Json(member.format) : Json(nullptr)},
+          {"level", member.level ? Json(*member.level) : Json(nullptr)}};
 }
 
 // A node that is alone has no other node to wait for, and programs wait for this field there too.
