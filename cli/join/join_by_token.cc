@@ -19,6 +19,7 @@
 #include "node/storage/own_files.h"
 #include "server/join/call_service.h"
 #include "server/join/token.h"
+#include "server/mark.h"
 #include "server/start/data_dir_lock.h"
 #include "server/start/saved_settings.h"
 
@@ -127,12 +128,16 @@ base::Status await_settings(const server::JoinToken& token, const net::Address& 
 // A node that has joined needs its token no more, so a deleted file or an expired token is no reason to stay down.
 base::Status restart_joined(const Parsed& parsed, const node::Config& config,
                             const std::optional<TokenSource>& source) {
-  if (const auto token = source ? read_token(*source) : base::make_error(Code::kNotFound, "")) {
-    const std::uint64_t cluster = cluster_of(base::posix_env(), config.data_dir);
-    if (cluster != 0 && cluster != token->cluster)
-      tell_user("warning: the token is not used: the node in " + config.data_dir + " belongs to another cluster");
-  }
-  return parsed.has("address") ? move_saved_address(config, parsed.get("address")) : base::ok();
+  const auto token = source ? read_token(*source) : base::make_error(Code::kNotFound, "");
+  const std::uint64_t cluster = cluster_of(base::posix_env(), config.data_dir);
+  if (token && cluster != 0 && cluster != token->cluster)
+    tell_user("warning: the token is not used: the node in " + config.data_dir + " belongs to another cluster");
+  const bool is_issuer = token && server::read_token_record(config.data_dir, token->id);
+  if (is_issuer) tell_user("the node in " + config.data_dir + " has issued this token, so no new node joins here");
+  if (!parsed.has("address")) return {};
+  // The command of a new machine, in the folder of a member, must not move that member.
+  const bool may_move = !is_issuer && server::is_vacant(config.data_dir);
+  return move_saved_address(config, parsed.get("address"), may_move ? Move::kAllowed : Move::kRefused);
 }
 
 base::Status check_is_new(const node::Config& config, const std::string& source) {

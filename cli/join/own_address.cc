@@ -10,6 +10,7 @@
 #include <sstream>
 #include <vector>
 
+#include "cli/command.h"
 #include "net/listener.h"
 #include "server/start/saved_settings.h"
 
@@ -107,7 +108,7 @@ void save_own_address(base::Json& settings, base::NodeId id, const net::Address&
   settings["listen_addr_api"] = net::to_string({"::", api_address_of(address).port});
 }
 
-base::Status move_saved_address(const node::Config& config, const std::string& text) {
+base::Status move_saved_address(const node::Config& config, const std::string& text, Move move) {
   HQL_ASSIGN(address, parse_own_address(text));
   if (!server::is_saved(config, "nodes"))
     return base::make_error(base::Code::kConfig, config.listens()
@@ -116,7 +117,14 @@ base::Status move_saved_address(const node::Config& config, const std::string& t
   HQL_ASSIGN(before, net::parse_address(config.self()->raft_addr, "nodes"));
   if (address.port == 0) address.port = before.port;
   if (net::to_string(address) == net::to_string(before)) return {};
+  const std::string node = "node " + std::to_string(config.node_id.value) + " in " + config.data_dir;
+  if (move == Move::kRefused)
+    return base::make_error(base::Code::kConfig, "--address " + text + ": " + node + " has the address " +
+                                                     net::to_string(before) +
+                                                     ". A new node needs another folder or --data-dir. To move this "
+                                                     "one, stop it, and start it without a token. Nothing was changed");
   if (address.port != before.port) HQL_TRY(choose_ports(address));
+  tell_user("moving " + node + " from " + net::to_string(before) + " to " + net::to_string(address));
   HQL_ASSIGN(settings, server::read_saved_settings(config.data_dir));
   save_own_address(settings, config.node_id, address);
   return server::write_saved_settings(config.data_dir, settings);

@@ -23,6 +23,7 @@ base::Result<net::Address> choose_ports(net::Address address, std::uint16_t own_
 // Sets `nodes`, and the addresses to listen on.
 void save_own_address(base::Json& settings, base::NodeId id, const net::Address& address);
 // For --address on a node that has one already. Without a port it keeps its ports. kConfig: its address is not a saved one.
-base::Status move_saved_address(const node::Config& config, const std::string& text);
+enum class Move : std::uint8_t { kAllowed, kRefused };
+base::Status move_saved_address(const node::Config& config, const std::string& text, Move move);
 
 }  // namespace cli

@@ -4,6 +4,7 @@
 
 #include <cstdio>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/integer.h"
@@ -26,6 +27,7 @@ using base::Code;
 constexpr base::Micros kTokenHour = 3600 * base::kSecond;
 constexpr base::Micros kTokenLifeMax = kTokenHour * 24 * 365;
 constexpr base::Micros kOpenWaitMax = 20 * base::kSecond;
+constexpr base::Micros kOpenSayAfter = 3 * base::kSecond;
 constexpr long kTokenAskMs = 2000;
 
 base::Result<base::Micros> token_life(const std::string& text) {
@@ -57,18 +59,11 @@ base::Status revoke_token(const node::Config& config, const std::string& text) {
   const std::string name = server::token_id_text(*id);
   if (const auto record = server::read_token_record(config.data_dir, *id);
       !record && record.error().code == Code::kNotFound)
-    return base::make_error(Code::kNotFound,
-                            "this node has no token " + name + "; revoke it on the node that has issued it");
+    return base::make_error(
+        Code::kNotFound, "this node has no token " + name + ": it is revoked already, or another node has issued it");
   HQL_TRY(server::remove_token_record(config.data_dir, *id));
   audit::record(config, audit::Entry{"token_revoke"}.with("token", name));
   tell_user("the token " + name + " is revoked; nodes that have joined with it stay members");
-  return {};
-}
-
-base::Status remove_expired_tokens(const std::string& data_dir) {
-  HQL_ASSIGN(records, server::list_token_records(data_dir));
-  for (const server::TokenRecord& record : records)
-    if (record.expires <= base::posix_env().wall_clock()) HQL_TRY(server::remove_token_record(data_dir, record.id));
   return {};
 }
 
@@ -118,12 +113,15 @@ void await_open_node(const node::Config& config) {
   const std::string address = config.self()->raft_addr;
   if (server::is_vacant(config.data_dir))
     return tell_user("the node does not run; the token works once you start it as before");
-  for (const base::Micros end = base::now() + kOpenWaitMax; base::now() < end; ::poll(nullptr, 0, 50)) {
+  const base::Micros began = base::now();
+  for (bool has_said = false; base::now() < began + kOpenWaitMax; ::poll(nullptr, 0, 50)) {
     const auto status = rpc::brief_status(asker(config, kTokenAskMs));
     if (status && status->value("raft_addr", "") == address) return;
+    if (base::now() > began + kOpenSayAfter && !std::exchange(has_said, true))
+      tell_user("waiting for the node, which restarts when no long write transaction is open");
   }
   tell_user("warning: the node does not listen at " + address +
-            " yet. It waits for the end of a long transaction; or a program runs it by hql_start(), and must restart");
+            " yet; the token works when it does. If a program runs the node by hql_start(), restart that program");
 }
 
 base::Status issue_token(const Parsed& parsed, const node::Config& before) {
@@ -135,16 +133,17 @@ base::Status issue_token(const Parsed& parsed, const node::Config& before) {
     return base::make_error(Code::kNotStarted,
                             "the node in " + before.data_dir + " belongs to no cluster yet; start it");
   if (!before.listens()) HQL_TRY(open_node(parsed, before));
-  if (before.listens() && parsed.has("address")) HQL_TRY(move_saved_address(before, parsed.get("address")));
+  if (before.listens() && parsed.has("address"))
+    HQL_TRY(move_saved_address(before, parsed.get("address"), Move::kAllowed));
   HQL_ASSIGN(config, load_config(parsed));
   HQL_TRY(server::check_may_issue(config));
   HQL_ASSIGN(address, net::parse_address(config.self()->raft_addr, "nodes"));
   const auto id = static_cast<std::uint32_t>(base::posix_env().random() % UINT32_MAX + 1);
   HQL_ASSIGN(secret, net::token_secret(config.secret_raft, id));
-  const server::TokenRecord record{id, base::posix_env().wall_clock() + life, replaces};
-  HQL_TRY(remove_expired_tokens(config.data_dir));
-  HQL_TRY(server::write_token_record(config.data_dir, record));
   await_open_node(config);
+  const server::TokenRecord record{id, base::posix_env().wall_clock() + life, replaces};
+  HQL_TRY(server::remove_token_records(config.data_dir, base::posix_env().wall_clock()));
+  HQL_TRY(server::write_token_record(config.data_dir, record));
   audit::record(config, audit::Entry{"token_create"}
                             .with("token", server::token_id_text(id))
                             .with("expires", base::time_text(record.expires)));

@@ -117,7 +117,7 @@ int run_leave(const Parsed& parsed) {
   first.options["db"] = paths->front().name;
   const int code = run_session(first, [&](Session& session) { return leave(parsed, *paths, session); });
   if (code == kNoQuorumExit)
-    std::fputs("Only a quorum knows the last commit. Run `hiqlite serve -c FILE` on the other nodes, and leave again\n",
+    std::fputs("Only a quorum knows the last commit. Start the other nodes, as `hiqlite serve` does, and leave again\n",
                stderr);
   return code;
 }

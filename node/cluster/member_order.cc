@@ -38,6 +38,7 @@ base::Result<MemberOrder> decode_member_order(base::ByteView bytes) {
 
 bool is_fulfilled(const MemberOrder& order, const raft::Configuration& configuration) {
   if (configuration.joint()) return false;
+  if (order.applicant && !configuration.contains({order.id, order.applicant})) return false;
   const auto named = [&order](const raft::MemberInfo& info) { return info.member.id == order.id; };
   const bool votes = std::any_of(configuration.voters.begin(), configuration.voters.end(), named);
   const auto learner = std::find_if(configuration.learners.begin(), configuration.learners.end(), named);

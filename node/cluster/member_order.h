@@ -25,6 +25,8 @@ struct MemberOrder {
   std::string raft_addr;  // kAdd: where it can be reached; what it says itself counts once it is connected
   std::string api_addr;
   bool stays_learner = false;
+  // Of a node that asks for a place itself; it may replace a member with its id. It is not sent.
+  base::Incarnation applicant = {};
 };
 base::Bytes encode(const MemberOrder& order);
 // kProtocol; hostile input (R18).

@@ -153,7 +153,10 @@ base::Status Members::carry_out(const MemberOrder& order) {
     driver_.pump();
     return base::ok();
   }
-  return order.act == MemberAct::kAdd && !is_fulfilled(order, status.configuration) ? invite(order) : base::ok();
+  // The replacement of a lost member may have another address, and may know only a follower.
+  const bool is_absent = order.id != site_.self.id && peer == peers_.all().end();
+  const bool is_wanted = order.act == MemberAct::kAdd && (is_absent || !is_fulfilled(order, status.configuration));
+  return is_wanted ? invite(order) : base::ok();
 }
 
 // It is renewed as long as the operator's call waits.
@@ -187,7 +190,8 @@ std::vector<MemberOrder> Members::applicants() {
     base::Micros& asked = asked_for_[id];
     if (asked != 0 && site_.now() - asked < kInvitation) continue;
     asked = site_.now();
-    out.push_back({MemberAct::kAdd, id, peer.hello.raft_addr, peer.hello.api_addr, peer.hello.learner_only});
+    out.push_back({MemberAct::kAdd, id, peer.hello.raft_addr, peer.hello.api_addr, peer.hello.learner_only,
+                   peer.member.incarnation});
   }
   return out;
 }
@@ -256,7 +260,8 @@ void Members::end_superseded(const raft::Configuration& configuration) {
   const bool is_pod = site_.config.in_stateful_set();
   if (was_sent_away && is_pod && (hub_.lags() || came_while_behind_))
     return end_this_life(Phase::kStopped, Code::kSuperseded, own + " was removed from the cluster before this start");
-  const std::string way_back = is_pod ? "restart it" : "start it with an empty data_dir and call hql_member_add()";
+  const std::string way_back =
+      is_pod ? "restart it" : "start it with an empty data_dir and a join token, or call hql_member_add()";
   const std::string why =
       was_sent_away
           ? own + " was removed from the cluster, and its files are as they were; to bring it back, " + way_back

@@ -201,6 +201,7 @@ base::Result<Json> CallService::change_secret(const Json& request) {
                                                 "hiqlite secret --rotate " + key.substr(key.find('_') + 1) +
                                                 "` on the member with the lowest id");
   if (step == "check" || (step == "begin" && has_next)) return Json::object();
+  if (step == "finish" && key == "secret_raft") HQL_TRY(remove_token_records(config.data_dir, INT64_MAX));
   HQL_ASSIGN(saved, read_saved_settings(config.data_dir));
   saved[key + "_previous"] = step == "begin" ? secret.current() : "";
   saved[key] = next;

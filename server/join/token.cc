@@ -92,6 +92,13 @@ base::Status remove_token_record(const std::string& data_dir, std::uint32_t id) 
   return base::posix_env().sync_dir(data_dir);
 }
 
+base::Status remove_token_records(const std::string& data_dir, base::Micros expires_max) {
+  HQL_ASSIGN(records, list_token_records(data_dir));
+  for (const TokenRecord& record : records)
+    if (record.expires <= expires_max) HQL_TRY(remove_token_record(data_dir, record.id));
+  return {};
+}
+
 base::Status check_may_issue(const node::Config& config) {
   const auto refuse = [](const std::string& why) {
     return base::make_error(base::Code::kConfig, "no node can join this one by a token: " + why);

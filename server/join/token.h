@@ -42,6 +42,8 @@ base::Result<TokenRecord> read_token_record(const std::string& data_dir, std::ui
 // The one that expires first comes first.
 base::Result<std::vector<TokenRecord>> list_token_records(const std::string& data_dir);
 base::Status remove_token_record(const std::string& data_dir, std::uint32_t id);
+// Those that expire up to this time.
+base::Status remove_token_records(const std::string& data_dir, base::Micros expires_max);
 
 // Why a node that gets its settings by a token could not work with the node of `config`. kConfig names the fix.
 base::Status check_may_issue(const node::Config& config);

@@ -80,6 +80,7 @@ def one_command_rotates_a_grown_cluster(workspace):
     assert [each.status()["last_error"] for each in machines if "HQL_AUTH" in each.status()["last_error"]] == []
     assert [details["step"] for _, details in three.audited("secret_rotate") if details["key"] == "secret_raft"] == ["begin", "finish"]
     assert password not in Path(two.data_dir, "audit.log").read_text()
+    assert one.call("token", "--list").stdout == ""
     late = Folder(workspace, "late")
     assert "older than a rotation" in late.call("serve", "--token", token, "--address", late.address, code=None).stderr
 

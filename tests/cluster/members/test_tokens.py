@@ -94,13 +94,17 @@ def wrong_tokens_are_refused(workspace):
 
     assert "has not joined yet" in new.call("migrate", ".", code=None, HQL_JOIN_TOKEN=token).stderr
     assert "supplies `node_id`" in new.call("serve", "--token", token, code=3, HQL_NODE_ID="5").stderr
+    assert "A new node needs another folder" in one.call("serve", "--token", token, "--address", new.address, code=3).stderr
     assert "there is no node" in new.call("token", code=1).stderr
-    new.join(token).stop()
+    new.join(token).wait_for_voters(1, 2)
+    new.stop()
     wait_until(lambda: one.audited("token_use")[-1] == ("ok", {"token": token.split(".")[1], "member": "2"}), "the line of the join")
     assert [outcome for outcome, _ in one.audited("token_use")[:-1]] == ["refused"] * 8
     assert [len(one.audited(action)) for action in ("token_create", "token_revoke")] == [3, 1]
     assert token.split(".")[3][:32] not in Path(one.data_dir, "audit.log").read_text()
-    assert "belongs to another cluster" in new.serve("--token", foreign).log()
+    moved = Folder(workspace, "moved").address
+    assert "belongs to another cluster" in new.serve("--token", foreign, "--address", moved).log()
+    wait_until(lambda: [member["raft_addr"] for member in one.status()["members"]] == [one.address, moved], "the new address")
 
     owner = Folder(workspace, "owner")
     owner.call("run", "--db", "app.db", "--", "sqlite3", "app.db", "CREATE TABLE mine(x)")
@@ -123,11 +127,12 @@ def a_machine_waits_for_a_stopped_node(workspace):
 def machines_are_added_and_replaced(workspace):
     (one, two, three), _ = grown_cluster(workspace)
     one.sql("CREATE TABLE t AS SELECT 7")
+    one.sql("SELECT hql_transfer_leader(3)")
     successor = Folder(workspace, "successor")
     successor.start("serve", "--token", two.token("--replace", "1"), "--address", successor.address)
     wait_until(lambda: "which still runs" in successor.log(), "the replacement to wait for the end of node 1")
     one.kill()
-    successor.wait("healthy").wait_for_voters(1, 2, 3)
+    successor.wait("healthy").wait_for_voters(1, 2, 3)  # it knows only a follower
     assert successor.sql("SELECT * FROM t") == ["7"]
 
     three.kill()
@@ -158,6 +163,17 @@ def configured_clusters_issue_tokens_only_with_tls(workspace):
     assert "_previous" in server.run("secret", "--rotate", "api", check=False).stderr
 
 
+def opening_waits_for_a_long_transaction(workspace):
+    one = Folder(workspace, "one").start("run", "--db", "app.db", "--", "sqlite3", "app.db")
+    assert answer_of(one, "CREATE TABLE t(x); BEGIN; INSERT INTO t VALUES (1); SELECT 'open';\n") == "open"
+    issued = one.call("token", "--address", one.address)
+    assert "no long write transaction" in issued.stderr and "does not listen" in issued.stderr
+    assert answer_of(one, "COMMIT; SELECT count(*) FROM t;\n") == "1"
+    assert Folder(workspace, "two").join(issued.stdout.strip()).sql("SELECT * FROM t", "--db", "app.db") == ["1"]
+    one.process.stdin.close()
+    assert one.process.wait(PATIENCE) == 0
+
+
 def generated_files_name_hosts(workspace):
     machine = Folder(workspace, "one")
     machine.call("generate-config", "--hosts", "db1.example, db2.example,fd00::3", "--out", "c")
@@ -180,5 +196,5 @@ def unencrypted_traffic_between_machines_warns(workspace):
 
 
 SCENES = scenes(launchers_grow_without_a_failed_write, wrong_tokens_are_refused, a_machine_waits_for_a_stopped_node, generated_files_name_hosts,
-                configured_clusters_issue_tokens_only_with_tls, unencrypted_traffic_between_machines_warns, slow=(machines_are_added_and_replaced,),
-                memory=(machines_are_added_and_replaced,))
+                configured_clusters_issue_tokens_only_with_tls, unencrypted_traffic_between_machines_warns,
+                slow=(machines_are_added_and_replaced, opening_waits_for_a_long_transaction), memory=(machines_are_added_and_replaced,))
