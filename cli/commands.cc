@@ -123,7 +123,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--revoke", nullptr, "ID", "end this token; nodes that have joined with it stay"}},
        {0},
        run_token,
-       "hiqlite token -c cluster/node1.toml --list",
+       "hiqlite token --address 10.0.0.1 --expires 1h",
        "An opened node has TLS, a login for HTTP, and no hql_* functions in programs under `hiqlite run`.\n"
        "Whoever has a valid token can get all data and both secrets."},
       {"secret",
@@ -139,7 +139,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--finish", nullptr, nullptr, "stop accepting the old HTTP password"}},
        {0},
        run_secret,
-       "HQL_SECRET_API=$(openssl rand -hex 32) hiqlite secret -c cluster/node1.toml"},
+       "hiqlite secret"},
       {"join",
        "ADDRESS -c FILE [--data-dir D] [--ready-fd N]",
        "Runs a new node, and adds it to the cluster that has a member at the Raft address ADDRESS.",

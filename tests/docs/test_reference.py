@@ -78,6 +78,9 @@ def help_examples_run(workspace):
         for name, words in {"verify": "ok", "dump": "meta slot", "rebuild": "app.db", "hash-password": "$argon2id$", "fault-points": "sync",
                             "version": "hiqlite "}.items():
             assert words in example(name), name
+        terminal.sh("hiqlite run --db alone.db -- true")
+        assert "@10.0.0.1:" in example("token")
+        assert len(example("secret").strip()) == 64
     assert not page.left_out(), page.left_out()
 
 
