@@ -375,7 +375,7 @@ exec::ExecutorParams RealNode::executor_params() {
 void warn_if_unconfigured(const node::Config& config) {
   if (config.source != "(defaults)" || config.listens()) return;
   base::tell_once("warning: there is no -c, $HQL_CONFIG or ./hiqlite.toml, so this uses the embedded node in " +
-                  config.data_dir + ", which runs alone; any configuration, even {}, ends this warning");
+                  config.data_dir + ", which runs alone; any configuration, even -c {}, ends this warning");
 }
 
 Status RealNode::run(node::Config config) {

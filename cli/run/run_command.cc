@@ -78,7 +78,8 @@ class Launch {
       const Ending ended = run_exclusive(kInitLock, fence_key, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
       if (const int number = supervisor_.stop_signal(); number != 0) return {128 + number, number};
       if (ended.code != 0 && !supervisor_.ending())
-        say("--init has failed with exit code " + std::to_string(ended.code) + "; the program is not started");
+        say("--init has failed with exit code " + std::to_string(ended.code) +
+            "; what it has committed stays, and the program is not started");
       if (ended.code != 0) return ended;
       supervisor_.take_empty_backup();  // it was reported, and a migration that has succeeded is no reason to stay down
     }

@@ -235,9 +235,9 @@ Status ClusterRestore::attempt(const node::NodeStatus& status) {
   audit::Operation restore(audit::sink_of(site_.audit), {"restore", audit::this_process()});
   restore.entry().with("backup_restore", node_.config().backup_restore);
   restore.start();
-  const Status written = write_databases();
+  Status written = write_databases();
   restore.end_with(written);
-  HQL_TRY(written);
+  if (!written) return written;
   return finish();
 }
 
