@@ -104,7 +104,10 @@ base::Status open_node(const Parsed& parsed, node::Config config) {
             net::to_string(address) + (parsed.has("address") ? "" : " (--address chooses another)") +
             ". It now has TLS and a login for HTTP, which `hiqlite secret" + config_option(parsed) + "` prints");
   if (!config.given("sql_functions"))
-    tell_user("programs under `hiqlite run` get no hql_* functions from now on; HQL_SQL_FUNCTIONS=true keeps them");
+    tell_user(
+        "programs under `hiqlite run` get no hql_* functions from now on. To keep them, restart it with "
+        "HQL_SQL_FUNCTIONS=true, after you delete " +
+        config.data_dir + "/server.protection");
   return {};
 }
 
