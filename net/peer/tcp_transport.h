@@ -56,7 +56,7 @@ struct TransportOptions {
   std::vector<std::string> other_secrets;  // accepted too, during a rotation; fewer than kSecretsMax
   // On the loop lane: the caller had no valid token, or for token 0 no secret_raft. May be empty.
   std::function<void(std::uint64_t token, const std::string& remote)> on_wrong_call;
-  CallHandler on_call;                     // empty: calls are refused
+  CallHandler on_call;  // empty: calls are refused
   // What both sides must have in common: the cluster id, or the hash
   // of the `nodes` list. Called on the loop lane for every handshake.
   std::function<base::Bytes()> cluster_tag;

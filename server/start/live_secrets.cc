@@ -111,7 +111,8 @@ void LiveSecrets::take(const node::RotatingSecrets& secrets) {
   if (api_changed) hooks_.tell("secret_api", secret_news("secret_api", api_, kUntilRestart));
   if (!raft_changed) return;
   raft_changed_at_ = base::now();
-  hooks_.tell("secret_raft", secret_news("secret_raft", raft_, config_.in_stateful_set() ? "for 5 minutes" : kUntilRestart));
+  hooks_.tell("secret_raft",
+              secret_news("secret_raft", raft_, config_.in_stateful_set() ? "for 5 minutes" : kUntilRestart));
 }
 
 }  // namespace server

@@ -173,13 +173,12 @@ def files_are_reloaded(workspace):
 
 def only_pods_end_a_replaced_secret_by_themselves(workspace):
     clusters = []
-    for name, settings in (("plain", ""), ("pods", 'node_id_from = "k8s"\n')):
+    for name, id_from in (("plain", ""), ("pods", "k8s")):
         os.mkdir(folder := os.path.join(workspace.path, name))
-        clusters.append(cluster_without_secrets(SimpleNamespace(path=folder), settings))
-    for cluster in clusters:
+        clusters.append(cluster := cluster_without_secrets(SimpleNamespace(path=folder)))
         for server in cluster.servers:
             Path(server.config).write_text(Path(server.config).read_text() + f'secret_raft = "{OLD}"\n')
-            server.start(HOSTNAME=f"db-{server.node_id - 1}")
+            server.start(HQL_NODE_ID_FROM=id_from, HOSTNAME=f"db-{server.node_id - 1}")
         cluster.wait_healthy().leader().execute("CREATE TABLE t(x)")
         for server in cluster.servers:
             Path(server.config).write_text(Path(server.config).read_text().replace(OLD, NEW))
@@ -188,7 +187,7 @@ def only_pods_end_a_replaced_secret_by_themselves(workspace):
         wait_until(lambda: all("not accepted any more" in server.tail() for server in pods.servers), "the end of the old secret", 5 * PATIENCE)
     for cluster in clusters:
         cluster.servers[2].stop()
-        cluster.servers[2].start(HOSTNAME="db-2", HQL_SECRET_RAFT=OLD)
+        cluster.servers[2].start(HQL_SECRET_RAFT=OLD)
     plain.servers[2].run("status", "--wait", "complete")
     wait_until(lambda: "is not the same" in pods.servers[2].tail(), "the pods to refuse the old secret")
 
