@@ -2,10 +2,13 @@
 //
 // Every member first gets the new value beside the old one. Only then does any member withdraw the old one. Both rounds go by rising node id, so of
 // two rotations at once the first member refuses one. A rotation that was interrupted leaves a working cluster, and the same command resumes it.
+#include <poll.h>
+
 #include <cstdio>
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/run/mapped_path.h"
 #include "net/peer/call.h"
@@ -20,6 +23,7 @@ using base::Code;
 using MemberAddresses = std::map<std::uint64_t, std::string>;
 
 constexpr long kSecretAskMs = 10'000;
+constexpr int kMembersLookMs = 50;
 
 struct Rotation {
   std::string key;
@@ -28,7 +32,7 @@ struct Rotation {
 };
 
 // A member that missed the new secret_raft could never connect again.
-base::Result<MemberAddresses> running_members(const node::Config& config) {
+base::Result<MemberAddresses> connected_members(const node::Config& config) {
   HQL_ASSIGN(status, rpc::brief_status(asker(config, kSecretAskMs)));
   if (const std::string state = status.value("state", ""); state != "healthy")
     return base::make_error(Code::kNoQuorum, "this node's state is " + state + "; try again when it is healthy");
@@ -42,6 +46,15 @@ base::Result<MemberAddresses> running_members(const node::Config& config) {
     members[id] = member.value("raft_addr", "");
   }
   return members;
+}
+
+// An election or a new connection takes a moment, as right after a rotation.
+base::Result<MemberAddresses> running_members(const node::Config& config) {
+  const base::Micros deadline = base::now() + kSecretAskMs * base::kMillisecond;
+  for (;; ::poll(nullptr, 0, kMembersLookMs)) {
+    auto members = connected_members(config);
+    if (members || members.error().code == Code::kNotStarted || base::now() >= deadline) return members;
+  }
 }
 
 base::Status ask_member(const std::string& raft_addr, const std::vector<std::string>& secrets,

@@ -211,8 +211,13 @@ class Life:
         wait_until(lambda: os.path.exists(path), "the repair of " + path)
 
     def empty_file_in_use(self, host):
+        def has_content():
+            with contextlib.suppress(FileNotFoundError):  # a repair from the leader quarantines the file first
+                return os.path.getsize(host.server.file("app.db")) > 0
+            return False
+
         os.truncate(host.server.file("app.db"), 0)
-        wait_until(lambda: os.path.getsize(host.server.file("app.db")) > 0, "a checkpoint")
+        wait_until(has_content, "a checkpoint or a repair")
         wait_until(lambda: host.server.run("shell", "app.db", "PRAGMA quick_check", check=False).stdout == "ok\n", "the repair of the file")
 
     def takeover(self, host):
