@@ -216,6 +216,7 @@ def rotation(workspace):
     make_ca, issue, settings, check = SECURITY.take("Your own CA")
     with Deployment(workspace) as cluster:
         cluster.settings["IP:10.0.0.1"] = "IP:127.0.0.1"
+        cluster.settings |= {"<old secret>": cluster.settings["<first secret>"], "<new secret>": os.urandom(32).hex()}
         machines = one, two, three = cluster.start()
         one.run(make_ca)
         for machine in (two, three):
@@ -243,10 +244,11 @@ def rotation(workspace):
         assert (one.sh(status + secret), one.sh(status + "'<second secret>'")) == ("200", "401")
 
         one.wait("redundant")
-        leader, secret = cluster.leader(), os.urandom(32).hex()
-        for machine in sorted(machines, key=lambda machine: machine is leader):
-            machine.configure(f'secret_raft = "{secret}"')
-            machine.run(*SECURITY.take("Rotate a secret"))
+        both, events = SECURITY.take("Rotate a secret")
+        for text, event in ((both.text, "secret_raft_previous is accepted too"), ('secret_raft_previous = ""', "no other value is accepted")):
+            for machine in machines:
+                machine.configure(text)
+            wait_until(lambda event=event: all(event in machine.run(events) for machine in machines), "the reload")
         one.wait("redundant")
         one.ask("INSERT INTO person(name) VALUES ('Grace')")
         assert three.local(NAMES) == ["Ada", "Grace"]
