@@ -4,6 +4,7 @@ add_executable(hiqlite
     migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
     completion/completion.cc
     join/join_by_token.cc join/own_address.cc join/secret_command.cc join/token_command.cc
+    mount/mounting.cc
     ready/ready_check.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/check.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc
