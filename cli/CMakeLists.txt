@@ -4,7 +4,8 @@ add_executable(hiqlite
     migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
     completion/completion.cc
     join/join_by_token.cc join/own_address.cc join/secret_command.cc join/token_command.cc
-    mount/mounting.cc
+    mount/connection.cc mount/database.cc mount/folders.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
+    mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/wal_mode.cc
     ready/ready_check.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/check.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc
@@ -13,6 +14,15 @@ add_executable(hiqlite
     serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/replacement.cc serve/restart.cc
     serve/run_requests.cc serve/serve.cc
     transfer/export_command.cc transfer/import_command.cc transfer/session.cc)
+# Only the headers: the library is loaded on demand.
+find_path(FUSE3_INCLUDE_DIR fuse3/fuse_lowlevel.h)
+if(FUSE3_INCLUDE_DIR)
+  target_sources(hiqlite PRIVATE mount/file_system.cc mount/libfuse.cc)
+  target_include_directories(hiqlite SYSTEM PRIVATE ${FUSE3_INCLUDE_DIR})
+else()
+  message(WARNING "`hiqlite run --mount` is left out. For it, install libfuse3-dev (Debian) or fuse3-devel (Fedora)")
+  target_sources(hiqlite PRIVATE mount/no_libfuse.cc)
+endif()
 target_link_libraries(hiqlite PRIVATE hql_flags hql_ext hql_elf PkgConfig::SQLITE)
 target_compile_definitions(hiqlite PRIVATE HQL_ARCHITECTURE="${CMAKE_LIBRARY_ARCHITECTURE}")
 hql_common_headers(hiqlite hql_base)

@@ -102,9 +102,10 @@ std::string read_only_uri(const std::string& path);
 base::Result<std::optional<std::string>> exec_here(const node::Config& config, const std::string& name,
                                                    const exec::Request& request, std::optional<long> timeout_ms);
 
-int run_requests(const std::string& data_dir);            // run_requests.cc
-int run_watchdog(const std::vector<std::string>& words);  // run/watchdog.cc: socket, timer, program
-int run_serve(const Parsed& parsed);                      // serve.cc
+int run_requests(const std::string& data_dir);                 // run_requests.cc
+int run_mount_program(const std::vector<std::string>& words);  // mount/mount_process.cc
+int run_watchdog(const std::vector<std::string>& words);       // run/watchdog.cc: socket, timer, program
+int run_serve(const Parsed& parsed);                           // serve.cc
 int run_join(const Parsed& parsed);
 int run_token(const Parsed& parsed);   // join/token_command.cc
 int run_secret(const Parsed& parsed);  // join/secret_command.cc

@@ -50,6 +50,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--no-create", nullptr, nullptr, "wait until the database of each single PATH has data, and never create it"},
         {"--check", nullptr, nullptr,
          "only try PROGRAM on its plain files, and list its copies of SQLite and their databases"},
+        {"--mount", nullptr, nullptr,
+         "serve the files by FUSE instead of a preloaded library; the default for static, musl and pure Go programs"},
         {"--no-functions", nullptr, nullptr,
          "give PROGRAM and --init no hql_* functions or tables, as the key sql_functions = false does"},
         {"--consistency",

@@ -97,6 +97,7 @@ int dispatch(int count, char** words) {
   if (name == "--version") return run_version({});
   if (name == "run-requests" && count == 3) return run_requests(words[2]);
   if (name == "watchdog" && count > 4) return run_watchdog({words + 2, words + count});
+  if (name == "mount-program") return run_mount_program({words + 2, words + count});
   if (name == "complete-word" && count > 2) return complete_word({words + 2, words + count});
   const Command* command = find_command(name);
   if (command == nullptr) return unknown_command(name);

@@ -21,7 +21,7 @@ hql_library(vfs
     shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
     shim/names.cc shim/open_check.cc shim/open_file.cc shim/other_databases.cc shim/postponed_commit.cc
     shim/read_level.cc read_level.cc
-    shim/refusals.cc shim/running_statement.cc shim/shim_connection.cc shim/shim_file.cc
+    shim/refusals.cc shim/replay.cc shim/running_statement.cc shim/shim_connection.cc shim/shim_file.cc
     shim/sqlite_fields.cc shim/wal_file.cc shim/user_checkpoint.cc
     snapshot/call_finder.cc snapshot/confirmation.cc snapshot/guard.cc snapshot/private_wal.cc snapshot/read_pin.cc
     snapshot/self_contained.cc snapshot/snapshot.cc snapshot/write_guess.cc

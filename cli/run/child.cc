@@ -24,6 +24,7 @@
 #include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "base/os/spawn.h"
+#include "cli/command.h"
 #include "cli/process_ids.h"
 
 namespace cli {
@@ -110,6 +111,17 @@ Ending ending_of(int status) {
 Ending ending_of(const base::Error& not_started) {
   say(not_started.message);
   return Ending{not_started.code == base::Code::kNotFound ? 127 : 126};
+}
+
+int end_like(const Ending& ending) {
+  if (ending.signal == SIGTERM || ending.signal == SIGINT || ending.signal == SIGHUP) {
+    base::flush_output();
+    const sigset_t only = signal_set({ending.signal});
+    std::signal(ending.signal, SIG_DFL);
+    ::raise(ending.signal);
+    ::pthread_sigmask(SIG_UNBLOCK, &only, nullptr);
+  }
+  return ending.code;
 }
 
 int take_over_signals() {

@@ -335,6 +335,8 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
   if ((event.mask & (IN_MODIFY | IN_ATTRIB)) == 0) guarded->is_open = (event.mask & (IN_CREATE | IN_OPEN)) != 0;
   if (own_rename) {
     note_own_rename(*guarded, own_rename.mapped());
+  } else if (event.mask == IN_CLOSE_WRITE && !guarded->has_placeholder && vfs::is_mount_point(place)) {
+    guarded->has_placeholder = vfs::look_at(place) == AtPath::kPlaceholder;
   } else if ((event.mask & kChanges) != 0 && guarded->has_placeholder) {
     guarded->was_changed = true;
     guarded->was_ever_changed = true;

@@ -26,6 +26,8 @@ class Preloading {
   [[nodiscard]] std::vector<std::string> environment(const std::string& data_dir,
                                                      const std::vector<vfs::Mapping>& mappings,
                                                      const std::string& launcher) const;
+  // For the mount.
+  [[nodiscard]] std::vector<std::string> environment_without_library() const { return secrets_.environment(); }
 
  private:
   WithheldSecrets secrets_;

@@ -17,6 +17,7 @@
 #include <sstream>
 #include <string_view>
 
+#include "cli/run/descriptor.h"
 #include "ext/preload/sqlite_finder.h"
 
 namespace cli {
@@ -112,10 +113,10 @@ std::string executable_of(const std::string& command) {
   return interpreter.empty() ? path : find_in_path(interpreter);
 }
 
-base::Status check_reach(const std::string& command) {
-  const std::string path = executable_of(command);
-  const std::string why = why_unreached(path, ::getuid());
-  return why.empty() ? base::ok() : base::make_error(base::Code::kRefused, path + " " + why);
+bool gains_privileges(const std::string& path, uid_t user) {
+  const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK));
+  struct stat info {};
+  return ::fstat(file.get(), &info) == 0 && !why_privileged(file.get(), info, user).empty();
 }
 
 }  // namespace cli

@@ -5,8 +5,6 @@
 
 #include <string>
 
-#include "base/result.h"
-
 namespace cli {
 
 // Why the SQLite of this executable is out of reach, and the remedy. Empty: nothing is known against it. `user`: who runs it.
@@ -14,7 +12,7 @@ std::string why_unreached(const std::string& path, uid_t user);
 
 // The file that this command runs: for a script, its interpreter. Empty: there is none.
 std::string executable_of(const std::string& command);
-// kRefused: that file is out of reach. A program that starts another passes.
-base::Status check_reach(const std::string& command);
+// By setuid, setgid or file capabilities.
+bool gains_privileges(const std::string& path, uid_t user);
 
 }  // namespace cli

@@ -2,24 +2,22 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <list>
 #include <system_error>
 
-#include "base/os/output.h"
 #include "base/os/posix_env.h"
 #include "base/text/quoting.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "cli/join/join_by_token.h"
+#include "cli/mount/mounting.h"
 #include "cli/run/adoption.h"
 #include "cli/run/check.h"
 #include "cli/run/database_listing.h"
 #include "cli/run/pending_imports.h"
 #include "cli/run/preloading.h"
-#include "cli/run/program_file.h"
 #include "cli/run/supervisor.h"
 #include "ext/preload/settings.h"
 #include "server/start/data_dir_lock.h"
@@ -56,7 +54,7 @@ bool is_plain_file(const MappedPath& mapped) { return vfs::look_at(mapped.path) 
 class Launch {
  public:
   Launch(const Parsed& parsed, const node::Config& config, std::string data_dir, const std::vector<MappedPath>& paths,
-         std::vector<vfs::Mapping> mappings, const Preloading& preloading)
+         std::vector<vfs::Mapping> mappings, const Preloading& preloading, std::optional<MountSettings> mount)
       : parsed_(parsed),
         data_dir_(std::move(data_dir)),
         singleton_lease_(parsed.has("lease-ms")
@@ -67,6 +65,7 @@ class Launch {
         paths_(paths),
         mappings_(std::move(mappings)),
         preloading_(preloading),
+        mount_(std::move(mount)),
         supervisor_(parsed, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
 
   Ending run() {
@@ -106,14 +105,31 @@ class Launch {
           kSingletonLock + name, kSingletonLock + name,
           "standing by: " + name + " runs elsewhere, or its last lease has not ended, or there is no quorum",
           parsed_.words);
-    const std::optional<Ending> ended = supervisor_.run(parsed_.words, environment(nullptr), nullptr);
+    const std::optional<Ending> ended = run_reached(parsed_.words, nullptr);
     return ended ? *ended : *supervisor_.ending();
+  }
+
+  // The mount leaves the placeholder of a new database to the guard.
+  std::optional<Ending> run_reached(const std::vector<std::string>& words, const ClusterLock* lock) {
+    if (!mount_) return supervisor_.run(words, environment(lock), lock);
+    MountSettings settings = *mount_;
+    settings.has_lock = lock != nullptr;
+    settings.program = words;
+    const std::optional<Ending> ended = supervisor_.run(settings.command(), environment(lock), lock);
+    const auto is_reserved = [](const MappedPath& mapped) {
+      return vfs::look_at(mapped.path) == vfs::AtPath::kReserved;
+    };
+    if (ended && std::any_of(paths_.begin(), paths_.end(), is_reserved))
+      if (const auto existing = existing_of(data_dir_, paths_)) supervisor_.guard_paths(*existing);
+    return supervisor_.ending() ? std::nullopt : ended;
   }
 
   // Every commit of a process that runs under a lock counts only while that lock is held.
   std::vector<std::string> environment(const ClusterLock* lock) const {
     static_assert(std::string_view(HQL_RUN_FENCE) == vfs::kLauncherFenceVariable);
-    std::vector<std::string> variables = preloading_.environment(data_dir_, mappings_, supervisor_.notes_address());
+    std::vector<std::string> variables =
+        mount_ ? preloading_.environment_without_library()
+               : preloading_.environment(data_dir_, mappings_, supervisor_.notes_address());
     if (lock != nullptr) set_variable(variables, HQL_RUN_FENCE, vfs::launcher_fence_text(data_dir_, lock->fence()));
     if (no_functions_) set_variable(variables, HQL_RUN_NO_FUNCTIONS, "1");
     return variables;
@@ -167,7 +183,7 @@ class Launch {
       if (supervisor_.ending()) break;
       if (!lock->is_held()) continue;
       runs_init_ = key == kInitLock;
-      const auto ended = supervisor_.run(words, environment(lock.get()), lock.get());
+      const auto ended = run_reached(words, lock.get());
       runs_init_ = false;
       if (ended) return *ended;
     }
@@ -274,6 +290,7 @@ class Launch {
   const std::vector<MappedPath>& paths_;
   const std::vector<vfs::Mapping> mappings_;
   const Preloading& preloading_;
+  const std::optional<MountSettings> mount_;  // nothing: the library is preloaded
   bool runs_init_ = false;
   Supervisor supervisor_;
   std::list<server::Mark> marks_;
@@ -316,20 +333,9 @@ std::string wrong_usage(const Parsed& parsed) {
   return ReadyCheck::wrong_usage(parsed);
 }
 
-// So that a supervisor sees a clean stop. The first process of a container cannot end by a signal, and nobody wants its core dump.
-int end_like(const Ending& ending) {
-  if (ending.signal == SIGTERM || ending.signal == SIGINT || ending.signal == SIGHUP) {
-    base::flush_output();
-    const sigset_t only = signal_set({ending.signal});
-    std::signal(ending.signal, SIG_DFL);
-    ::raise(ending.signal);
-    ::pthread_sigmask(SIG_UNBLOCK, &only, nullptr);
-  }
-  return ending.code;
-}
-
 base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>& paths,
                             const std::vector<vfs::Mapping>& mappings) {
+  HQL_ASSIGN(mounts, chooses_mount(parsed, paths));
   HQL_TRY(join_by_token(parsed));
   HQL_ASSIGN(config, load_config(parsed));
   std::error_code error;
@@ -344,12 +350,12 @@ base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>&
                               "--db " + mapped.given + " is a file of the node; give the path that the program opens");
   HQL_ASSIGN(files, files_of(paths, {}));
   for (const MappedPath& mapped : files) HQL_TRY(check_file(parsed, mapped));
-  HQL_TRY(check_reach(parsed.words[0]));
   warn_of_embedded_node(parsed, config);
   Preloading preloading;
-  HQL_TRY(preloading.find_library());
+  if (!mounts) HQL_TRY(preloading.find_library());
   HQL_TRY(preloading.protect_node(parsed, config, data_dir));
-  return Launch(parsed, config, data_dir, paths, mappings, preloading).run_and_stop();
+  const auto mount = mounts ? std::optional(MountSettings::of(parsed, config, data_dir, paths)) : std::nullopt;
+  return Launch(parsed, config, data_dir, paths, mappings, preloading, mount).run_and_stop();
 }
 
 }  // namespace

@@ -92,6 +92,10 @@ void warn_of_no_sampler(const std::string&) noexcept {
 
 }  // namespace
 
+void WorkMeter::watch_process(pid_t process) {
+  if (clockid_t clock = 0; process > 0 && ::clock_getcpuclockid(process, &clock) == 0) clock_ = clock;
+}
+
 void WorkMeter::begin(ActivitySlot& slot, sqlite3* db) {
   paged_at_ = coarse_now();
   sorter_ = 0;
@@ -102,7 +106,7 @@ void WorkMeter::begin(ActivitySlot& slot, sqlite3* db) {
   slot.worked().store(thread << ActivitySlot::kThreadShift, std::memory_order_relaxed);
   slot_.store(&slot, std::memory_order_release);
   needs_sampler_ = board_.is_shared();  // the node samples its own process
-  kind_ == Kind::kProgram ? note_sql() : start_sampler();
+  kind_ == Kind::kProgram && !counts_processor_time() ? note_sql() : start_sampler();
 }
 
 void WorkMeter::end() {
@@ -155,8 +159,8 @@ void WorkMeter::sample() {
   const base::Micros from = std::max(std::exchange(sampled_at_, now), now - kSampleCoversMax);
   const std::optional<int> changes = changes_if_unused(db);
   if (!changes) add(*slot, from, now);
-  if (kind_ != Kind::kInit) return;
-  const base::Micros used_before = std::exchange(processor_time_, read_clock(CLOCK_PROCESS_CPUTIME_ID));
+  if (!counts_processor_time()) return;
+  const base::Micros used_before = std::exchange(processor_time_, read_clock(clock_));
   if ((processor_time_ - used_before) * kProcessorShare >= now - from) add(*slot, from, now);
   if (changes && std::exchange(changes_, *changes) != *changes) reset_idle_time(*slot, now);
 }

@@ -6,9 +6,12 @@
 // The thread of the connection uses the meter, except for sample().
 #pragma once
 
+#include <sys/types.h>
+
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <ctime>
 #include <memory>
 
 #include "base/lane.h"
@@ -30,6 +33,8 @@ class WorkMeter {
   // Between transactions.
   void set_kind(Kind kind) { kind_ = kind; }
   [[nodiscard]] Kind kind() const { return kind_; }
+  // The statements run in that process, under the mount. Its processor time counts as work.
+  void watch_process(pid_t process);
 
   // SQLite has its write lock. `db` is null if the statements are the node's own.
   void begin(ActivitySlot& slot, sqlite3* db);
@@ -45,6 +50,9 @@ class WorkMeter {
   void sample();
 
  private:
+  [[nodiscard]] bool counts_processor_time() const {
+    return kind_ == Kind::kInit || clock_ != CLOCK_PROCESS_CPUTIME_ID;
+  }
   void count_page();
   void add(ActivitySlot& slot, base::Micros from, base::Micros to);
   void reset_idle_time(ActivitySlot& slot, base::Micros now);
@@ -52,7 +60,8 @@ class WorkMeter {
 
   ActivityBoard& board_;
   std::atomic<Kind> kind_{Kind::kProgram};
-  std::atomic<ActivitySlot*> slot_{nullptr};  // null between transactions
+  std::atomic<clockid_t> clock_{CLOCK_PROCESS_CPUTIME_ID};  // of the process that runs the statements
+  std::atomic<ActivitySlot*> slot_{nullptr};                // null between transactions
   std::atomic<sqlite3*> db_{nullptr};
   std::atomic<base::Micros> began_{0};
   std::atomic<base::Micros> counted_until_{0};  // pages and samples must not count the same time twice

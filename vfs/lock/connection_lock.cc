@@ -43,7 +43,9 @@ void ConnectionLock::begin_attempt() {
   activity.begin_snapshot(connection_.db);
 }
 
-bool ConnectionLock::is_single_threaded() const { return !connection_.is_executor() && locals_->is_single_threaded(); }
+bool ConnectionLock::is_single_threaded() const {
+  return !connection_.is_executor() && connection_.replay == nullptr && locals_->is_single_threaded();
+}
 
 bool ConnectionLock::is_retry() const { return wait_.continues() && guess_.is_retried(connection_.db); }
 
@@ -161,8 +163,13 @@ std::optional<Tip> ConnectionLock::before_read() {
     activity.enter(Phase::kReads);
     return std::nullopt;
   }
-  const bool is_explicit = sqlite3_get_autocommit(db) == 0;
   std::optional<Tip> tip;
+  if (connection_.replay != nullptr) {
+    if (connection_.replay->expects_write) tip = reserve();
+    activity.enter(Phase::kReads);
+    return tip;
+  }
+  const bool is_explicit = sqlite3_get_autocommit(db) == 0;
   const bool writes = guess_.statement_writes(db);
   activity.note_statement(guess_.found());
   if (writes) {
@@ -195,12 +202,14 @@ void ConnectionLock::drop_early() {
 
 int ConnectionLock::lock_on_snapshot() {
   sqlite3* const db = connection_.db;
-  const bool has_read = db != nullptr && sqlite3_txn_state(db, nullptr) != SQLITE_TXN_NONE;
+  const Replay* const replay = connection_.replay;  // its program may have no busy handler
+  const bool has_read =
+      replay != nullptr ? replay->may_wait : db != nullptr && sqlite3_txn_state(db, nullptr) != SQLITE_TXN_NONE;
   if (has_read) {
     wait_.begin_attempt();
     guess_.note_upgrade(db);
   }
-  if (db != nullptr && !has_read) connection_.backup_target = !guess_.note_statement(db);
+  if (db != nullptr && !has_read && replay == nullptr) connection_.backup_target = !guess_.note_statement(db);
   const base::Micros patience =
       has_read ? (locals_->has_holder() ? 0 : kUpgradePatience) : (locals_->has_explicit_holder() ? 0 : kPatience);
   connection_.activity.find_statement();
@@ -245,6 +254,7 @@ int ConnectionLock::lock() {
   if (pending_group_ != 0 && (connection_.view.admitted != Admitted::kNobody || is_fully_pipelined(connection_)))
     locals_->early.add(connection_, pending_group_);
   state_ = State::kWriting;
+  if (connection_.replay != nullptr) connection_.activity.work().watch_process(connection_.replay->process);
   connection_.activity.begin_work(guess_.statement_commits() ? Activity::EndedBy::kStatement
                                                              : Activity::EndedBy::kApplication);
   if (db != nullptr && !connection_.is_executor()) locals_->locked(this, is_explicit);

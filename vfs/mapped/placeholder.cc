@@ -90,6 +90,18 @@ base::Status replace(const std::string& path, AtPath found, AtPath kind, const s
   return put;
 }
 
+// A rename would detach the mounts on the file.
+base::Status complete_in_place(const std::string& path, const std::string& database, const std::string& data_dir) {
+  const std::string text = placeholder_text(AtPath::kPlaceholder, database, data_dir);
+  const int fd = ::open(path.c_str(), O_WRONLY | O_NOFOLLOW | O_CLOEXEC);
+  if (fd < 0) return cannot_put(path);
+  const bool whole = ::write(fd, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+  base::Status written = whole && ::fdatasync(fd) == 0 ? base::ok() : cannot_put(path);
+  ::close(fd);
+  if (written) PathRecord(data_dir).set_new_original({database, path}, is_original(path));
+  return written;
+}
+
 bool has_text(AtPath found) { return found == AtPath::kPlaceholder || found == AtPath::kReserved; }
 
 void signal_excuse(const std::string& path) {
@@ -108,6 +120,11 @@ AtPath look_at(const std::string& path) {
   if (info.st_size == 0) return AtPath::kEmpty;
   if (info.st_size == kReservationSize) return AtPath::kReserved;
   return info.st_size == kPlaceholderSize ? AtPath::kPlaceholder : AtPath::kOther;
+}
+
+bool is_mount_point(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) == 0 && (info.st_mode & kMountPointBit) != 0;
 }
 
 // A launcher knows an excuse by the order of its events, so those of two processes must not mix.
@@ -149,6 +166,7 @@ base::Status put_placeholder(const std::string& path, AtPath kind, const std::st
   const AtPath found = look_at(path);
   if (found == kind || found == AtPath::kPlaceholder) return {};
   if (found == AtPath::kOther) return base::make_error(base::Code::kExists, path + " is another file");
+  if (found == AtPath::kReserved && is_mount_point(path)) return complete_in_place(path, database, data_dir);
   const base::Status put = replace(path, found, kind, database, data_dir, mode, spare_prefix(found, kind));
   const bool was_second = !put && put.error().code == base::Code::kExists && look_at(path) != AtPath::kNothing;
   return was_second ? put_placeholder(path, kind, database, data_dir, mode) : put;

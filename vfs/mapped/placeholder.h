@@ -5,6 +5,7 @@
 // has that size, because it is no multiple of 512. Any thread.
 #pragma once
 
+#include <sys/stat.h>
 #include <sys/types.h>
 
 #include <cstdint>
@@ -28,6 +29,9 @@ enum class AtPath : std::uint8_t {
 // Follows links.
 AtPath look_at(const std::string& path);
 inline bool is_missing(AtPath found) { return found == AtPath::kNothing || found == AtPath::kEmpty; }
+// The mount sets this bit on a reservation that it covers. That reservation becomes a placeholder without a rename.
+inline constexpr mode_t kMountPointBit = S_ISVTX;
+bool is_mount_point(const std::string& path);
 // Tells `hiqlite run` that the last read of the placeholder was harmless. It sets the mode that the placeholder already has, while that is open
 // for reading. inotify reports those events, and neither chmod nor touch makes them.
 void excuse_read(const std::string& path);

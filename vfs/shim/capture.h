@@ -41,6 +41,11 @@ class Capture {
   [[nodiscard]] std::uint32_t held_frame() const { return held_frame_; }
   [[nodiscard]] pages::PageNo size_after() const { return size_after_; }
 
+  // Of the held frame, or of one before it.
+  [[nodiscard]] pages::PageNo page_of(std::uint32_t frame) const {
+    return frame == held_frame_ ? held_page_ : pages_.at(frame - first_);
+  }
+
   struct Page {
     pages::PageNo number = 0;
     std::uint32_t frame = 0;

@@ -166,10 +166,10 @@ Commit attempt(ShimConnection& connection, base::Micros& deadline) {
   return commit;
 }
 
-// The driver ignores the result; or a plain file would be rolled back while this part may still commit.
+// The driver ignores the result, or the mount cannot say BUSY; or a plain file would be rolled back while this part may still commit.
 bool must_persist(const ShimConnection& connection) {
   if (connection.is_executor()) return false;
-  return driver_ignores_commit(connection.db) || changes_plain_file(connection.db);
+  return connection.replay != nullptr || driver_ignores_commit(connection.db) || changes_plain_file(connection.db);
 }
 
 // Whether the same change can still commit after this error, which says that it is not applied.
@@ -223,6 +223,7 @@ int commit_and_tell(ShimConnection& connection) {
                          committed_error(connection, "this node cannot show it yet (" + outcome.error.message + ")"));
   if (capture.frame_count() * connection.page_size > connection.database->params().wal_file_max)
     connection.checkpoint.note_large_commit();
+  if (connection.replay != nullptr) index_commit(connection);
   note_commit(connection, commit, capture.held_frame());
   capture.committed();
   if (!outcome.error.message.empty() && !connection.is_executor()) report_failed_commands(connection, outcome.error);

@@ -20,6 +20,7 @@
 #include "vfs/shim/failed_commit.h"
 #include "vfs/shim/names.h"
 #include "vfs/shim/read_level.h"
+#include "vfs/shim/replay.h"
 #include "vfs/shim/shim_database.h"
 #include "vfs/shim/user_checkpoint.h"
 #include "vfs/snapshot/memory_map.h"
@@ -94,6 +95,7 @@ class ShimConnection final : public Connection {
   base::Micros version_checked_at = 0;
   std::uint32_t stale_version = 0;  // in the -shm; the owner does not update it
   ExecutorMark* const mark;
+  Replay* replay = nullptr;  // not null: the mount uses the connection
   std::atomic<bool> committing{false};
   // From SQLITE_FCNTL_PDB. Other connections use it to find theirs (connection_table.h).
   std::atomic<sqlite3*> db{nullptr};

@@ -163,6 +163,9 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
       case SQLITE_FCNTL_BUSYHANDLER:
         of(file).busy_invoker = argument;
         return SQLITE_OK;
+      case Replay::kOperation:
+        of(file).replay = static_cast<Replay*>(argument);
+        return SQLITE_OK;
       case ActivityControl::kNeverIdle:
         of(file).activity.work().set_kind(WorkMeter::Kind::kOwnCode);
         return SQLITE_OK;
@@ -233,7 +236,8 @@ int begin_read(ShimConnection& connection) {
   if (has_retired_files(connection))  // during the wait for the write lock
     if (const int rc = check_files(connection); rc != SQLITE_OK) return rc;
   connection.snapshot = std::max(connection.node->gate().applied(), connection.last_commit.index);
-  return open_snapshot(connection, std::move(tip));
+  const int rc = open_snapshot(connection, std::move(tip));
+  return rc == SQLITE_OK && connection.replay != nullptr ? describe_snapshot(connection) : rc;
 }
 
 void end_read(ShimConnection& connection) {

@@ -93,6 +93,8 @@ int write_wal(ShimConnection& connection, const std::byte* data, int amount, sql
   if (!connection.lock.is_writing()) return report(&connection, unexpected(connection, amount, offset));
   if (offset == 0 && amount == kWalHeaderSize) return SQLITE_OK;
   const Place at = place_of(connection, offset);
+  if (connection.replay != nullptr && !may_write_frame(connection, at.frame))
+    return report(&connection, unexpected(connection, amount, offset));
   if (at.frame != 0 && at.inside == 0 && amount == kFrameHeaderSize)
     return write_frame_header(connection, at.frame, data);
   if (at.frame != 0 && at.inside == kFrameHeaderSize && amount == static_cast<int>(connection.page_size))
@@ -117,6 +119,7 @@ int x_read(sqlite3_file* file, void* out, int amount, sqlite3_int64 offset) noex
       std::memset(out, 0, static_cast<std::size_t>(amount));
       return SQLITE_OK;
     }
+    if (connection.replay != nullptr && !has_frame(connection, at.frame)) return SQLITE_IOERR_READ;
     if (connection.view.own_commit_failed && at.frame > connection.view.own_frames) return SQLITE_ABORT_ROLLBACK;
     if (connection.lock.is_writing())
       if (const int rc = doomed_code(connection, Access::kRead); rc != SQLITE_OK) return wal_code(connection, rc);

@@ -105,6 +105,9 @@ int read_for_sqlite(ShimConnection& connection, void* out, int amount, sqlite3_i
   const auto inside = static_cast<int>(offset % connection.page_size);
   // A rollback reads page 1 again, and must not fail.
   if (const int rc = page != 1 ? before_page(connection) : SQLITE_OK; rc != SQLITE_OK) return rc;
+  // With a rollback journal, the program also asks the main file for what it has committed on this snapshot.
+  if (connection.replay != nullptr && connection.view.own_frames != 0)
+    return read_base(connection, page, {static_cast<std::byte*>(out), static_cast<std::size_t>(amount)});
   if (newest_with(connection.view, page) == 0) return connection.pin.read(connection.wal, page, out, amount, inside);
   if (amount == static_cast<int>(connection.page_size))
     return read_guarded(connection, page, {static_cast<std::byte*>(out), connection.page_size});

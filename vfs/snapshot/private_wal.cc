@@ -13,6 +13,7 @@
 #include <thread>
 #include <utility>
 
+#include "base/check.h"
 #include "base/fault.h"
 #include "base/text/c_locale.h"
 #include "vfs/image/wal_writer.h"
@@ -72,27 +73,44 @@ void PrivateWal::show_frames_left(FrameNo left) {
   index().set_backfilled(frames - std::min(left, frames));
 }
 
-FrameNo PrivateWal::last_frame() {
-  const auto header = index().header();
-  return header ? header->max_frame : 0;
+void PrivateWal::append(FrameNo frame, pages::PageNo page) { CHECK(index().append(frame, page)); }
+
+void PrivateWal::show_commit(pages::PageNo page_count, FrameNo last) {
+  WalIndexHeader next = header();
+  next.page_count = page_count;
+  next.max_frame = last;
+  index().publish(next);
 }
+
+WalIndexHeader PrivateWal::header() {
+  const auto found = index().header();
+  return found ? *found : WalIndexHeader{};
+}
+
+FrameNo PrivateWal::last_frame() { return header().max_frame; }
 
 std::uint64_t PrivateWal::offset_of(FrameNo frame) const {
   return std::uint64_t{frame - frames_in_memory() - 1} * page_size_;
 }
 
-base::Status PrivateWal::open_file() {
-  fd_ = ::open(dir_.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
+base::Result<int> open_nameless_file(const std::string& folder) {
+  int fd = ::open(folder.c_str(), O_TMPFILE | O_RDWR | O_CLOEXEC, 0600);
   // Not every file system has O_TMPFILE, and a process may have given up its right to the directory.
-  for (const std::string& dir : {dir_, std::string("/var/tmp")}) {
-    if (fd_ >= 0 || errno == ENOSPC || errno == EDQUOT) break;
+  for (const std::string& dir : {folder, std::string("/var/tmp")}) {
+    if (fd >= 0 || errno == ENOSPC || errno == EDQUOT) break;
     std::string path = dir + "/.hiqlite-XXXXXX";
-    fd_ = ::mkostemp(path.data(), O_CLOEXEC);
-    if (fd_ >= 0) ::unlink(path.c_str());
+    fd = ::mkostemp(path.data(), O_CLOEXEC);
+    if (fd >= 0) ::unlink(path.c_str());
   }
-  if (fd_ >= 0) return base::ok();
+  if (fd >= 0) return fd;
   return base::make_error(errno == ENOSPC || errno == EDQUOT ? base::Code::kFull : base::Code::kIo,
-                          "create a temporary file in " + dir_ + ": " + base::errno_text(errno));
+                          "create a temporary file in " + folder + ": " + base::errno_text(errno));
+}
+
+base::Status PrivateWal::open_file() {
+  HQL_ASSIGN(fd, open_nameless_file(dir_));
+  fd_ = fd;
+  return base::ok();
 }
 
 base::Status PrivateWal::write(FrameNo frame, base::ByteView image) {

@@ -17,6 +17,9 @@
 
 namespace vfs {
 
+// Returns a descriptor. kFull, kIo.
+base::Result<int> open_nameless_file(const std::string& folder);
+
 class PrivateWal {
  public:
   static constexpr std::size_t kMemoryBytesMax = std::size_t{8} << 20;
@@ -37,6 +40,10 @@ class PrivateWal {
   void show_new_state(pages::PageNo page_count, FrameNo frames = 0);
   // For a checkpoint: so many frames count as not checkpointed, if there are so many. It must be 0 before SQLite reads again.
   void show_frames_left(FrameNo left);
+  // For a connection without a SQLite of its own (vfs/shim/replay.h). Frames come in their order.
+  void append(FrameNo frame, pages::PageNo page);
+  void show_commit(pages::PageNo page_count, FrameNo last);
+  [[nodiscard]] WalIndexHeader header();
   // The last frame that SQLite has committed.
   [[nodiscard]] FrameNo last_frame();
   // The last frame of a page up to `last`; 0: none.

@@ -1,0 +1,86 @@
+// See folders.h.
+#include "cli/mount/folders.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+
+#include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
+
+namespace cli::mount {
+namespace {
+
+// The kernel tells of a close() after that call has returned.
+constexpr base::Micros kCloseDelayMax = 2 * base::kSecond;
+
+}  // namespace
+
+bool Folders::has_folder(std::uint64_t folder) const {
+  const std::uint64_t serial = folder / databases_.size();
+  return serial != 0 && serial <= last_serial_;
+}
+
+bool Folders::admits(std::uint64_t folder, uid_t user) {
+  if (user == 0 || user == ::geteuid()) return true;
+  const std::string& path = database_of(folder).shared.mapped().path;
+  const auto owner = base::owner_of(path.substr(0, path.rfind('/') + 1));
+  if (owner && owner->user == user) return true;
+  database_of(folder).shared.tell("user " + std::to_string(user) + " may not use it; give its folder to that user");
+  return false;
+}
+
+void Folders::note_stat(std::uint64_t folder) {
+  const base::MutexLock lock(mutex_);
+  std::uint64_t& highest = looked_at_[folder % looked_at_.size()];
+  highest = std::max(highest, folder);
+}
+
+bool Folders::may_be_sqlite(std::uint64_t folder, int flags) const {
+  return (flags & O_ACCMODE) != O_RDONLY || (flags & O_NOFOLLOW) != 0 ||
+         looked_at_[folder % looked_at_.size()] >= folder;
+}
+
+bool Folders::has_own_inode(std::uint64_t folder) {
+  const base::MutexLock lock(mutex_);
+  const auto found = connections_.find(folder);
+  return found != connections_.end() && found->second.has_own_inode;
+}
+
+int Folders::open(std::uint64_t folder, int flags, SharedIndex::Store store) {
+  Database& database = database_of(folder);
+  const base::Micros deadline = base::now() + kCloseDelayMax;
+  bool is_free = false;
+  {
+    const base::MutexLock lock(mutex_);
+    while (connections_.contains(folder) && base::now() < deadline) closed_.wait_until(mutex_, deadline);
+    is_free = connections_.try_emplace(folder).second;
+  }
+  if (is_free) {
+    auto connection = std::make_shared<Connection>(database.shared, database.local, std::move(store));
+    const base::MutexLock lock(mutex_);
+    connections_[folder] = {std::move(connection), may_be_sqlite(folder, flags)};
+    return 0;
+  }
+  database.shared.tell(
+      "the program has resolved this link, and opens the result twice, which the mount cannot serve. Let it open the "
+      "path as it is, or run a dynamically linked build without --mount");
+  return EBUSY;
+}
+
+void Folders::close(std::uint64_t folder) {
+  std::shared_ptr<Connection> connection = find(folder);
+  if (connection != nullptr) connection->close();
+  const base::MutexLock lock(mutex_);
+  connections_.erase(folder);
+  closed_.notify_all();
+}
+
+std::shared_ptr<Connection> Folders::find(std::uint64_t folder) {
+  const base::MutexLock lock(mutex_);
+  const auto found = connections_.find(folder);
+  return found != connections_.end() ? found->second.connection : nullptr;
+}
+
+}  // namespace cli::mount
