@@ -1,8 +1,16 @@
-"""Ends a run with the CPU times of its tests, and keeps the failures for the end of the script (scripts/steps.sh)."""
+"""Ends a run with the CPU times of its tests. Keeps the failures, and a note on skipped mounts, for the end of the script (scripts/steps.sh)."""
 import os
+
+from support.mount import SKIPPED
 
 SHORT_CPU_S = 5  # a report, never a failure: machines differ
 SHOWN = 10
+
+
+def notes_on_mounts(skipped):
+    """One line if tests were skipped for want of a mount."""
+    reasons = [report.longrepr[2].partition(SKIPPED)[2] for report in skipped if SKIPPED in report.longrepr[2]]
+    return [f"note: skipped {len(reasons)} of the tests, those of `hiqlite run --mount`, because {SKIPPED}{reasons[0]}"] if reasons else []
 
 
 def pytest_terminal_summary(terminalreporter):
@@ -17,8 +25,12 @@ def pytest_terminal_summary(terminalreporter):
     for seconds, name in costs:
         if facts[name]["short"] and seconds > SHORT_CPU_S and not os.environ.get("HQL_SANITIZE"):
             write(f"note: {name} took {seconds:.0f} s of CPU time; above {SHORT_CPU_S} s a test should have the marker `slow`")
+    notes = notes_on_mounts(stats.get("skipped", ()))
+    for note in notes:
+        write(note, yellow=True)
     if os.environ.get("FAILURES"):
         with open(os.environ["FAILURES"], "a", encoding="utf-8") as file:
+            file.writelines(f"\n{note}\n" for note in notes)
             for report in [*stats.get("failed", ()), *stats.get("error", ())]:
                 print(f"\n== {os.path.basename(os.environ['HQL_BUILD'])}: {report.nodeid} failed; its logs are above",
                       *report.longreprtext.splitlines()[:60], sep="\n", file=file)

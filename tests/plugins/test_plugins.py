@@ -8,6 +8,7 @@ from inner_run import run_pytest
 FILE = """
 import harness, os, signal, subprocess, supervise
 from harness import hosts, scenes
+from support import mount
 supervise.GRACE_S = int(os.environ.get("GRACE_S", supervise.GRACE_S))
 def passes(_): assert "CHANGED" not in os.environ
 def changes(_): os.environ["CHANGED"] = "1"
@@ -18,6 +19,9 @@ def lacks(_):
     harness.Server.started.append(subprocess.Popen(["sleep", "600"]))
     hosts.skip("no such thing", "thing")
 def runs_elsewhere(_): hosts.skip("the release build runs it")
+def mounts(_):
+    mount.trial = lambda: "fuse no such device"
+    mount.need_mount()
 def downloads(_): hosts.node22()
 def runs_node(_): subprocess.run(["node", "--version"], check=True)
 def crashes(_): os.kill(os.getpid(), signal.SIGKILL)
@@ -58,6 +62,13 @@ def test_skip_fails_where_ci_should_have_the_thing(workspace, ci, without, outco
 def test_download_without_npm(workspace, ci, outcome):
     outcomes, text = played(workspace, "outside=(downloads,)", XDG_CACHE_HOME=workspace.path, PATH="/nonexistent", CI=ci)
     assert outcomes == {"downloads": outcome} and "npm could not install" in text
+
+
+def test_run_ends_with_a_note_on_skipped_mounts(workspace):
+    outcomes, text = played(workspace, "mounts, runs_elsewhere", FAILURES=f"{workspace.path}/failures")
+    note = "note: skipped 1 of the tests, those of `hiqlite run --mount`, because nothing can be mounted here: no such device"
+    assert outcomes == {"mounts": "SKIPPED", "runs_elsewhere": "SKIPPED"}
+    assert note in text and note in Path(workspace.path, "failures").read_text()
 
 
 def test_plain_scene_has_no_outside_judge(workspace):
