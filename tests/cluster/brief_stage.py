@@ -4,9 +4,10 @@ import os
 import sys
 import time
 
-from harness import STEADY, Cluster, wait_until
+from harness import STEADY, Cluster, named, wait_until
 from harness.links import Links, sleep_until
 from harness.slow_disks import SlowDisks
+from support.mount import REPORTING_MOUNT, need_mount
 
 sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)), "run"))
 from launching import Machine, ask, is_running  # noqa: E402, F401
@@ -29,6 +30,8 @@ def answer(program):
 class Stage(contextlib.ExitStack):
     """app.db has the table t. `leader` and `followers` are the roles at the start. With `links=None` the nodes connect directly."""
 
+    options = ()  # of the launchers; through_mount() sets them for the process of one test
+
     def __init__(self, workspace, settings=STEADY, count=3, links=Links):
         super().__init__()
         self.cluster = Cluster(workspace, count, settings)
@@ -43,7 +46,7 @@ class Stage(contextlib.ExitStack):
         self.machines = {server: self.enter_context(Machine(workspace, f"machine{server.node_id}", server)) for server in self.servers}
 
     def program(self, server):
-        program = self.machines[server].start_sql()
+        program = self.machines[server].start_sql(options=self.options)
         assert ask(program, "SELECT 1 FROM t LIMIT 0") == "[]"
         return program
 
@@ -67,3 +70,12 @@ class Stage(contextlib.ExitStack):
             wait_until(lambda: all(self.disks.delayed_syncs([server]) > count for server, count in before.items()), "the syncs to hang")
             yield
         assert answer(writer) == "[]"
+
+
+def through_mount(*listed):
+    """The same scenes, with programs under --mount."""
+    def play(scene, workspace):
+        need_mount()
+        Stage.options = REPORTING_MOUNT
+        scene(workspace)
+    return [named(f"{scene.__name__}_through_mount", play, scene) for scene in listed]

@@ -1,11 +1,12 @@
 """A brief fault fails no transaction and no read, and slow disks keep a leader. A lasting fault still frees the write lease.
 
 Scenes that a stalled test machine would spoil have long timeouts in CI. scripts/soak runs them with the defaults too.
+The scenes `*_through_mount` are the same under --mount; CI runs one for each kind of fault.
 """
 import contextlib
 import re
 
-from brief_stage import DEFAULTS, Stage, answer, ask, last_for, send
+from brief_stage import DEFAULTS, Stage, answer, ask, last_for, send, through_mount
 from harness import STEADY, STEADY_ELECTION_S, named, scenes, wait_until
 from harness.links import Links
 
@@ -163,8 +164,11 @@ def holder_loses_lease(fault, workspace):
         contest = Contest(stage)
         with fault(stage, contest.server):
             contest.waiter_commits("waiter")
-        assert ask(contest.holder, "COMMIT") == "error: database is locked"
-        assert [ask(contest.holder, sql) for sql in ("ROLLBACK", "SELECT x FROM t")] == ["[]", "[('waiter',)]"]
+        if "--mount" in stage.options:  # it sees the commit only as a write to a file, which cannot be busy; SQLite then rolls back
+            assert ask(contest.holder, "COMMIT") == "error: disk I/O error"
+        else:
+            assert [ask(contest.holder, sql) for sql in ("COMMIT", "ROLLBACK")] == ["error: database is locked", "[]"]
+        assert ask(contest.holder, "SELECT x FROM t") == "[('waiter',)]"
 
 
 def slow_disks_elect(stage, sync_s):
@@ -206,14 +210,20 @@ def leader_with_stalled_disk_hands_over(workspace):
         wait_until(lambda: TRANSFER in stage.leader.tail(), "the log to name the transfer")
 
 
+STALLED_CONTROL, STALLED_DATA = (named(f"stalled_{channel}_connection_is_replaced", stalled_connection_is_replaced, channel)
+                                 for channel in ("control", "data"))
+KILLED_HOLDERS = (named("killed_holder_frees_lease", killed_holder_frees_lease, None),
+                  named("killed_holder_behind_proxy_frees_lease", killed_holder_frees_lease, Links))
+SILENT_HOLDERS = [named(f"holder_with_{fault.__name__}_loses_lease", holder_loses_lease, fault) for fault in (paused_node, paused_link, cut_link)]
+
 SCENES = scenes(
     transaction_survives_reset,
     slow=(commit_survives_reset, large_commit_survives_reset, transaction_survives_pause, transaction_survives_deaf_leader,
-          idle_connections_are_kept,
-          *(named(f"stalled_{channel}_connection_is_replaced", stalled_connection_is_replaced, channel) for channel in ("control", "data")),
-          named("killed_holder_frees_lease", killed_holder_frees_lease, None),
-          named("killed_holder_behind_proxy_frees_lease", killed_holder_frees_lease, Links),
-          *(named(f"holder_with_{fault.__name__}_loses_lease", holder_loses_lease, fault) for fault in (paused_node, paused_link, cut_link)),
-          slow_disks_elect_a_leader, equally_slow_disks_keep_the_leader, leader_with_stalled_disk_hands_over),
+          idle_connections_are_kept, STALLED_CONTROL, STALLED_DATA, *KILLED_HOLDERS, *SILENT_HOLDERS,
+          slow_disks_elect_a_leader, equally_slow_disks_keep_the_leader, leader_with_stalled_disk_hands_over,
+          *through_mount(commit_survives_reset, transaction_survives_pause, transaction_survives_deaf_leader, STALLED_DATA,
+                         leader_with_stalled_disk_hands_over)),
     soak=(pause_with_defaults, deaf_leader_with_defaults,
-          *(named(f"syncs_of_{ms}_ms_elect_a_stable_leader", slow_disks_elect_a_stable_leader, ms / 1000) for ms in (800, 3000))))
+          *(named(f"syncs_of_{ms}_ms_elect_a_stable_leader", slow_disks_elect_a_stable_leader, ms / 1000) for ms in (800, 3000)),
+          *through_mount(transaction_survives_reset, large_commit_survives_reset, STALLED_CONTROL, *KILLED_HOLDERS, *SILENT_HOLDERS,
+                         slow_disks_elect_a_leader, equally_slow_disks_keep_the_leader, pause_with_defaults, deaf_leader_with_defaults)))

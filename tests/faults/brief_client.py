@@ -25,14 +25,14 @@ POLL_S = 0.5
 
 
 class BriefClient(threading.Thread):
-    def __init__(self, journal, server, kind, words, environment):
+    def __init__(self, journal, server, kind, options, words, environment):
         super().__init__(name=f"{kind}{server.node_id}", daemon=True)
         self.journal, self.server, self.is_singleton = journal, server, kind == "singleton"
         self.rng, self.numbers = random.Random(f"{journal.seed} {self.name}"), itertools.count()
         path = os.path.join(journal.report.folder, self.name, DATABASE)
         os.mkdir(os.path.dirname(path))
         self.log_path = os.path.dirname(path) + ".log"
-        options = ["--singleton", "job"] if self.is_singleton else []
+        options = [*options, "--singleton", "job"] if self.is_singleton else options
         self.words = [BIN, "run", "-c", server.config, "--db", f"{path}={DATABASE}", *options, "--", *words, path]
         self.environment = host_environment(**environment)
         self.launcher, self.buffer = None, b""

@@ -2,7 +2,7 @@
 
     [HQL_SEED=N] [HQL_FAULTS_SECONDS=S] [HQL_FAULTS_KINDS="reset deaf_leader"] scripts/pytest -s -m soak tests/faults/test_brief_soak.py
 
-It has each kind of fault once, and then random ones until the time is over.
+It has each kind of fault once, and then random ones until the time is over. The scene `brief_faults_through_mount` gives every launcher --mount.
 """
 import contextlib
 import json
@@ -21,6 +21,7 @@ from harness.links import Links, sleep_until
 from harness.slow_disks import SlowDisks
 from nodes import descendants, send_signal
 from report import Report
+from support.mount import REPORTING_MOUNT, need_mount
 
 DISK_S, PAUSE_S, UNTIL_REPLACED = (2, 5), (0.3, 1.5), (0, 0)
 # Each is a method of Weather: whom it hits, and for how long.
@@ -163,7 +164,7 @@ def final_rows(cluster):
     return map(json.loads, rows)
 
 
-def brief_faults(workspace):
+def brief_faults(workspace, options=(), singleton_options=()):
     assert set(KINDS) <= set(FAULTS), f"HQL_FAULTS_KINDS takes {' '.join(FAULTS)}"
     node, python = drivers.better_sqlite3(), (["/usr/bin/python3", "-B", drivers.source("returning.py")], {})
     programs = {"python": python, "nodejs": ([node.words[0], drivers.source("returning.cjs")], node.environment), "singleton": python}
@@ -175,7 +176,8 @@ def brief_faults(workspace):
     for server in cluster.servers:
         server.run("status", "--wait", "redundant")
     cluster.leader().execute("CREATE TABLE entries (id INTEGER PRIMARY KEY, token TEXT)", db=drivers.DATABASE)
-    weather.clients = [BriefClient(journal, server, kind, *program) for server in cluster.servers for kind, program in programs.items()]
+    weather.clients = [BriefClient(journal, server, kind, singleton_options if kind == "singleton" else options, *program)
+                       for server in cluster.servers for kind, program in programs.items()]
     for client in weather.clients:
         client.start()
     with report.part("the run"):
@@ -192,4 +194,11 @@ def brief_faults(workspace):
     report.conclude(seed)
 
 
-SCENES = scenes(soak=(brief_faults,))
+def brief_faults_through_mount(workspace):
+    """The rules are the same, with one exception. The mount sees no SQL, so a commit that fails on a deposed leader ends any program
+    with status 74, not only one that has its row already. The singleton must not start again, so it asks for an error instead."""
+    need_mount()
+    brief_faults(workspace, ["--mount"], REPORTING_MOUNT)
+
+
+SCENES = scenes(soak=(brief_faults, brief_faults_through_mount))

@@ -9,6 +9,8 @@ import subprocess
 import sys
 
 SKIPPED = "nothing can be mounted here: "  # tests/plugins/summary.py counts the skips that begin so
+# The mount sees no SQL, so it cannot tell whether a program would notice a failed commit. By default it ends the program.
+REPORTING_MOUNT = ("--mount", "--lost-write", "error")
 CLONE_NEWNS, CLONE_NEWUSER = 0x20000, 0x10000000
 MS_NOSUID, MS_NODEV, MS_REC, MS_PRIVATE = 2, 4, 0x4000, 0x40000
 

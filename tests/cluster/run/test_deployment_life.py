@@ -2,6 +2,7 @@
 
 No acknowledged row is lost, no two clusters take writes, and no request passes without its login.
 HQL_SEED is the first seed, and HQL_LIVES their number. A seed repeats what is drawn, but not when the processes run.
+The scene `lives_through_mount` gives every launcher --mount.
 """
 import contextlib
 import json
@@ -18,6 +19,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import PATIENCE, Server, free_ports, host_environment, new_seed, scaled, scenes, wait_until  # noqa: E402
 from harness.http_client import SECRET, ask  # noqa: E402
 from launching import HIQLITE, PYTHON, Machine, is_running  # noqa: E402
+from support.mount import REPORTING_MOUNT, need_mount  # noqa: E402
 
 EVENTS_IN_LIFE = 4
 IMPORTED_ROWS = 200
@@ -45,12 +47,13 @@ LAYOUTS = "launcher", "service", "service with own secrets", "sidecar"
 
 
 class Host(Machine):
-    def __init__(self, workspace, name, number, port, layout):
+    def __init__(self, workspace, name, number, port, layout, options):
         super().__init__(workspace, name)
         self.server = Server(self.path("node.toml"), self.path("node"), number)
         self.layout, self.raft, self.api = layout, f"127.0.0.1:{port}", f"127.0.0.1:{port + 100}"
         self.entry = f"{number} {self.raft} {self.api}"
         self.options = ["--attach", "--data-dir", "node"] if layout == "sidecar" else ["-c", "node.toml"]
+        self.options += options
         self.write("program.py", PROGRAM)
 
     def start_launcher(self):
@@ -100,9 +103,9 @@ class Host(Machine):
 
 
 class Life:
-    def __init__(self, workspace, seed, port):
+    def __init__(self, workspace, seed, port, options):
         self.seed, self.random = seed, random.Random(seed)
-        self.hosts = [Host(workspace, f"{seed}/machine{n}", n, port + n - 1, self.random.choice(LAYOUTS)) for n in (1, 2, 3)]
+        self.hosts = [Host(workspace, f"{seed}/machine{n}", n, port + n - 1, self.random.choice(LAYOUTS), options) for n in (1, 2, 3)]
         self.folder = os.path.dirname(self.hosts[0].folder)
         self.grows = self.random.random() < 0.5
         self.imported, self.installs = set(), 0
@@ -261,10 +264,16 @@ class Life:
         shutil.rmtree(self.folder)
 
 
-def lives(workspace):
+def lives(workspace, options=(), count_in_ci=3):
     first, port = new_seed(), free_ports(3)
-    for seed in range(first, first + int(os.environ.get("HQL_LIVES") or scaled(3, 200, 2000))):
-        Life(workspace, seed, port).live()
+    for seed in range(first, first + int(os.environ.get("HQL_LIVES") or scaled(count_in_ci, 200, 2000))):
+        Life(workspace, seed, port, options).live()
 
 
-SCENES = scenes(slow=(lives,))
+def lives_through_mount(workspace):
+    """No launcher may end in a life, so a failed commit must be an error."""
+    need_mount()
+    lives(workspace, REPORTING_MOUNT, count_in_ci=1)
+
+
+SCENES = scenes(slow=(lives, lives_through_mount))

@@ -2,6 +2,7 @@
 
 It compares rows, primary result codes, counts of changes, constraint errors, who blocks, how long a busy timeout lasts at least, and each
 connection's transaction state. lock_contract/comparison.py has the differences that are allowed.
+The scenes `mount*` reach the database through `hiqlite run --mount`. The mount has no group commit, so `lost_quorum` has no such form.
 
     HQL_SEED                the first seed
     HQL_SEEDS               how many seeds each scene runs
@@ -13,24 +14,26 @@ import subprocess
 import sys
 from collections.abc import Callable
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import BUILD, Cluster, Workspace, host_environment, named, new_seed, scaled, scenes  # noqa: E402
+sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)), up) for up in ("..", "../..")]
+from harness import BIN, BUILD, Cluster, Workspace, host_environment, named, new_seed, scaled, scenes  # noqa: E402
 from harness.other_sqlite import library  # noqa: E402
-from lock_contract.host import host_main  # noqa: E402
+from lock_contract.host import MOUNTED_PATH, host_main  # noqa: E402
+from support.mount import REPORTING_MOUNT, need_mount  # noqa: E402
 
-SUBJECTS = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain", "lost_quorum")
+SUBJECTS = ("owner_safe", "owner_full", "attached_safe", "attached_full", "plain", "lost_quorum", "mount")
 QUICK_SEEDS = 16
 SOAK_SEEDS = scaled(400, 1500, 6000)
 # Without a limit, a transaction that wrongly holds the write lock is not ended for the one that waits.
 CONFIG = "transaction_timeout_ms = 0\n"
 
 
-def run_host(workspace: Workspace, scene: str, count: int, *node: str) -> None:
-    env = host_environment(HQL_BUILD=os.path.abspath(BUILD), HQL_LOG_LEVEL="error")
-    env |= {name: os.environ[name] for name in ("HQL_PATIENCE_SECONDS", "HQL_SHRINK_SECONDS") if name in os.environ}
+def run_host(workspace: Workspace, scene: str, count: int, *node: str, launcher: tuple[str, ...] = ()) -> None:
+    # Only the host gets these: a launcher would warn of them.
+    own = [f"{name}={os.environ[name]}" for name in ("HQL_PATIENCE_SECONDS", "HQL_SHRINK_SECONDS") if name in os.environ]
+    host = [*launcher, "env", f"HQL_BUILD={os.path.abspath(BUILD)}", *own, sys.executable, "-B", "-u", os.path.abspath(__file__), "--host"]
     first_seed = new_seed() + (0 if os.environ.get("HQL_SEED") else SUBJECTS.index(scene) * count)  # each scene has scripts of its own
     words = [scene, str(first_seed), os.environ.get("HQL_SEEDS", str(count)), *node]
-    done = subprocess.run([sys.executable, "-B", "-u", os.path.abspath(__file__), "--host", *words], cwd=workspace.path, env=env, check=False)
+    done = subprocess.run([*host, *words], cwd=workspace.path, env=host_environment(HQL_LOG_LEVEL="error"), check=False)
     assert done.returncode == 0, f"the host ended with {done.returncode}; its output is above"
 
 
@@ -46,6 +49,13 @@ def as_owner(workspace: Workspace, pipeline: str, count: int) -> None:
 def as_attached(workspace: Workspace, pipeline: str, count: int) -> None:
     cluster = Cluster(workspace, 1, CONFIG).start().wait_healthy()
     run_host(workspace, f"attached_{pipeline}", count, cluster.config(1), pipeline)
+    cluster.stop()
+
+
+def mount(workspace: Workspace, count: int = QUICK_SEEDS) -> None:
+    need_mount()
+    cluster = Cluster(workspace, 1, CONFIG).start().wait_healthy()
+    run_host(workspace, "mount", count, launcher=(BIN, "run", "-c", cluster.config(1), *REPORTING_MOUNT, "--db", MOUNTED_PATH, "--"))
     cluster.stop()
 
 
@@ -85,6 +95,10 @@ def attached_full_long(workspace: Workspace) -> None:
     as_attached(workspace, "full", SOAK_SEEDS)
 
 
+def mount_long(workspace: Workspace) -> None:
+    mount(workspace, SOAK_SEEDS)
+
+
 def lost_quorum(workspace: Workspace) -> None:
     run_host(workspace, "lost_quorum", 1)
 
@@ -103,10 +117,10 @@ def owner_safe_short(workspace: Workspace) -> None:
 
 
 SCENES = scenes(plain,
-                slow=(owner_safe, owner_full, attached_safe, attached_full, lost_quorum),
+                slow=(owner_safe, owner_full, attached_safe, attached_full, lost_quorum, mount),
                 outside=oldest_and_newest(owner_safe_short, lost_quorum),
-                soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long,
-                      *oldest_and_newest(attached_safe_long, owner_full_long)))
+                soak=(plain_long, owner_safe_long, owner_full_long, attached_safe_long, attached_full_long, mount_long,
+                      *oldest_and_newest(attached_safe_long, owner_full_long, mount_long)))
 
 if __name__ == "__main__":
     host_main(*sys.argv[2:])

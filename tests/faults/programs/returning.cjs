@@ -19,13 +19,22 @@ const idioms = {
   read: () => [get('SELECT coalesce(max(id), 0) FROM entries')],
 };
 
+// The mount has no hql_* functions.
+function lastError() {
+  try {
+    return get('SELECT hql_last_error()');
+  } catch (error) {
+    return error.message;
+  }
+}
+
 say({ started: process.pid });
 createInterface({ input: process.stdin }).on('line', (line) => {
   const [idiom, token, ms] = JSON.parse(line);
   try {
     say({ token, ids: idioms[idiom](token, ms) });
   } catch (error) {
-    const reason = get('SELECT hql_last_error()');
+    const reason = lastError();
     say({ token, error: `${error.message} (${error.code}); ${reason}`, busy: String(error.code).startsWith('SQLITE_BUSY') });
   }
 });

@@ -33,6 +33,14 @@ def read(*_):
     return db.execute("SELECT coalesce(max(id), 0) FROM entries").fetchone()
 
 
+def last_error():
+    """The mount has no hql_* functions."""
+    try:
+        return db.execute("SELECT hql_last_error()").fetchone()[0]
+    except sqlite3.Error as error:
+        return error
+
+
 db = sqlite3.connect(sys.argv[1], timeout=10, isolation_level=None)
 db.create_function("work", 2, work)
 say(started=os.getpid())
@@ -41,6 +49,6 @@ for line in sys.stdin:
     try:
         say(token=token, ids={"autocommit": autocommit, "transaction": transaction, "read": read}[idiom](token, ms))
     except sqlite3.Error as error:
-        reason = db.execute("SELECT hql_last_error()").fetchone()[0]
+        reason = last_error()
         db.rollback()
         say(token=token, error=f"{error} ({error.sqlite_errorcode}); {reason}", busy=error.sqlite_errorcode & 0xFF == sqlite3.SQLITE_BUSY)

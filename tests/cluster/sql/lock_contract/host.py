@@ -3,7 +3,7 @@
     test_lock_contract.py --host SCENE FIRST_SEED COUNT [CONFIG PIPELINE]
 
 With CONFIG it starts that node, or attaches to it. Without, it compares a plain file with a plain file.
-The scene `lost_quorum` runs one seed, on nodes of its own.
+The scene `lost_quorum` runs one seed, on nodes of its own. The scene `mount` runs under a launcher that mounts MOUNTED_PATH.
 """
 import contextlib
 import itertools
@@ -31,8 +31,9 @@ STEP_PATIENCE = float(os.environ.get("HQL_PATIENCE_SECONDS", PATIENCE))
 SHRINK_SECONDS = float(os.environ.get("HQL_SHRINK_SECONDS", 10))  # for each kind of mismatch
 SHRINK_PATIENCE = 2.0  # the test has failed by then, so a wrong verdict only spoils the example
 HANGS_MAX = 2  # each one costs the whole patience
+MOUNTED_PATH = "mounted.db"
 
-Subject = Callable[[], AbstractContextManager[Players]]  # gives a new database each time
+Subject = Callable[[], AbstractContextManager[Players]]  # gives an empty database each time
 
 
 @contextlib.contextmanager
@@ -60,6 +61,18 @@ def replicated_subject(config: str, pipeline: str) -> Subject:
         yield Players(f"file:{name}?vfs=hiqlite&pipeline={pipeline}")
         control.query(f"SELECT hql_drop_database({quote(name)})")
     return subject
+
+
+@contextlib.contextmanager
+def mounted_subject() -> Iterator[Players]:
+    """A launcher mounts a fixed list of paths, so all scripts use one database."""
+    yield Players(MOUNTED_PATH, is_mounted=True)
+    db = Connection(MOUNTED_PATH)
+    db.set_busy_timeout(PATIENCE_MS)
+    drops = [f"DROP TABLE {name}" for (name,) in db.query("SELECT name FROM sqlite_master WHERE type = 'table'")]
+    for sql in ("BEGIN IMMEDIATE", *drops, "COMMIT", "VACUUM"):
+        db.query(sql)
+    db.close()
 
 
 def judge(subject: Subject, script: list[Step], patience: float) -> Comparison:
@@ -142,7 +155,7 @@ def host_main(scene: str, first_seed: str, count: str, *node: str) -> NoReturn:
         if scene == "lost_quorum":
             passed = run_lost_quorum(int(first_seed))
         else:
-            subject = replicated_subject(*node) if node else plain_subject
+            subject = replicated_subject(*node) if node else mounted_subject if scene == "mount" else plain_subject
             passed = run_seeds(scene, subject, range(int(first_seed), int(first_seed) + int(count)))
     except BaseException:
         traceback.print_exc()

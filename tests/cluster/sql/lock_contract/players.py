@@ -169,8 +169,8 @@ def create_database(uri: str, setup: tuple[str, ...]) -> Connection:
 class Players:
     """Creates the database at `uri`. Each connection runs `setup` when it opens."""
 
-    def __init__(self, uri: str, setup: tuple[str, ...] = (), try_again: Callable[[Player], bool] | None = None) -> None:
-        self.has_full_pipeline = "pipeline=full" in uri
+    def __init__(self, uri: str, setup: tuple[str, ...] = (), try_again: Callable[[Player], bool] | None = None, is_mounted: bool = False) -> None:
+        self.has_full_pipeline, self.is_mounted = "pipeline=full" in uri, is_mounted
         self.threads = [ThreadPoolExecutor(1) for _ in range(THREAD_COUNT)]
         # It stays open. Otherwise the last close would checkpoint a plain file and delete its WAL.
         # Thread 0 uses it, so that a script on that thread is a program with one thread.
