@@ -63,6 +63,7 @@ int Connection::remove(File file) {
   // The connection closes, or leaves WAL mode. It then reads on under the lock that it has.
   replayer_.end_read();
   wal_.reset();
+  journal_.forget_counter();
   in_wal_mode_ = false;
   has_left_wal_ = true;
   return 0;
@@ -91,14 +92,12 @@ int Connection::lock_shared() {
 
 int Connection::lock_database(const FileLock& lock) {
   const bool unlocks = lock.type == FileLock::Type::kUnlock;
-  // After a fork, parent and child have the same connection. They take turns.
-  if (is_locked_ && !in_wal_mode_ && journal_.has_snapshot() && lock.owner != owner_) return unlocks ? 0 : EAGAIN;
+  if (unlocks && !in_wal_mode_ && lock.start == FileLock::kPendingByte) journal_.end_write();
   if (unlocks && lock.start == 0 && (!in_wal_mode_ || !replayer_.is_reading())) {
     journal_.end_read();
     is_locked_ = false;
   }
   if (unlocks) return 0;
-  owner_ = lock.owner;
   if (lock.start == FileLock::kReservedByte) return in_wal_mode_ ? EAGAIN : journal_.begin_write(lock.process);
   if (lock.start != FileLock::kSharedRange) return 0;
   if (!is_locked_) return lock_shared();
@@ -111,9 +110,25 @@ int Connection::lock_database(const FileLock& lock) {
 
 int Connection::lock(File file, const FileLock& lock) {
   const base::MutexLock guard(mutex_);
-  if (file == File::kDatabase) return lock_database(lock);
-  if (file == File::kIndex && in_wal_mode_ && is_locked_) return wal_.lock(lock);
-  return lock.type == FileLock::Type::kUnlock ? 0 : EAGAIN;
+  const int refusal = lock.type == FileLock::Type::kUnlock ? 0 : EAGAIN;
+  const bool is_of_database = file == File::kDatabase;
+  if (!is_of_database && (file != File::kIndex || !in_wal_mode_ || !is_locked_)) return refusal;
+  std::atomic<std::uint64_t>& owner = is_of_database ? database_owner_ : index_owner_;
+  if ((is_of_database ? is_locked_ : replayer_.is_reading()) && owner != 0 && owner != lock.owner) return refusal;
+  owner = lock.owner;
+  return is_of_database ? lock_database(lock) : wal_.lock(lock);
+}
+
+// In WAL mode SQLite never locks the database file again, so that lock stays for a child that goes on.
+void Connection::end_locks_of(std::uint64_t owner) {
+  if (owner != database_owner_ && owner != index_owner_) return;
+  const base::MutexLock lock(mutex_);
+  if (owner == (in_wal_mode_ ? index_owner_ : database_owner_)) {
+    journal_.end_read();
+    if (in_wal_mode_) wal_.reset();
+    is_locked_ = is_locked_ && in_wal_mode_;
+  }
+  if (owner == database_owner_) database_owner_ = 0;
 }
 
 // A reader without locks, such as `cp`, has one snapshot until it closes the file.

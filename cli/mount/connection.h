@@ -2,6 +2,7 @@
 // FUSE. Any thread; methods return 0 or an errno, and may wait for the cluster.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <optional>
 
@@ -30,6 +31,8 @@ class Connection {
   int write(File file, std::int64_t offset, base::ByteView bytes);
   // EAGAIN: it is busy.
   int lock(File file, const FileLock& lock);
+  // That process has closed the database file, or has ended. Only an owner waits for the connection.
+  void end_locks_of(std::uint64_t owner);
 
  private:
   int lock_shared() REQUIRES(mutex_);
@@ -51,7 +54,9 @@ class Connection {
   bool in_wal_mode_ GUARDED_BY(mutex_) = true;    // decided with that lock
   bool has_left_wal_ GUARDED_BY(mutex_) = false;  // by PRAGMA journal_mode
   bool has_journal_ GUARDED_BY(mutex_) = false;
-  std::uint64_t owner_ GUARDED_BY(mutex_) = 0;  // of that lock
+  // After a fork, parent and child have the same connection, and take turns. 0: nobody.
+  std::atomic<std::uint64_t> database_owner_ = 0;
+  std::atomic<std::uint64_t> index_owner_ = 0;
 };
 
 }  // namespace cli::mount

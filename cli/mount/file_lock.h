@@ -11,6 +11,7 @@ struct FileLock {
   enum class Type : std::uint8_t { kShared, kExclusive, kUnlock };
 
   // Of the database file. An unlock from byte 0 releases all.
+  static constexpr std::int64_t kPendingByte = 0x40000000;
   static constexpr std::int64_t kReservedByte = 0x40000001;
   static constexpr std::int64_t kSharedRange = 0x40000002;
   // Of the -shm.

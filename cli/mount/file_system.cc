@@ -107,12 +107,17 @@ void on_init(void*, fuse_conn_info* info) { info->max_readahead = 32768; }  // o
 
 void on_lookup(fuse_req_t request, fuse_ino_t parent, const char* name) {
   const fuse_ino_t inode = inode_named(server_of(request).folders, parent, name);
-  const fuse_entry_param entry = inode != 0 ? entry_of(request, inode) : fuse_entry_param{};
+  Folders& folders = server_of(request).folders;
+  fuse_entry_param entry = inode != 0 ? entry_of(request, inode) : fuse_entry_param{};
+  if (inode % kKinds == kFolder) entry.attr_timeout = 0;
+  // Go's EvalSymlinks() looks at each part of the path, and fails on a link that leads nowhere. So it sees a missing file once.
+  if (inode == inode_of(folder_of(parent), File::kDatabase) && folders.had_stat(parent) && !folders.had_stat(inode))
+    entry.ino = inode;
   libfuse()->reply_entry(request, &entry);
 }
 
 void on_getattr(fuse_req_t request, fuse_ino_t inode, fuse_file_info*) {
-  if (is_file(inode)) server_of(request).folders.note_stat(folder_of(inode));
+  server_of(request).folders.note_stat(inode);
   const fuse_entry_param entry = entry_of(request, inode);
   libfuse()->reply_attr(request, &entry.attr, entry.attr_timeout);
 }
@@ -154,15 +159,20 @@ int open_database(Server& server, std::uint64_t folder, int flags) {
     return EPERM;
   }
   database.shared.touch();
-  return server.folders.open(folder, flags, [&server, folder](std::size_t offset, base::ByteView bytes) {
-    fuse_bufvec buffer{};
-    buffer.count = 1;
-    buffer.buf[0].size = bytes.size();
-    buffer.buf[0].mem = const_cast<std::byte*>(bytes.data());
-    const int rc = libfuse()->notify_store(server.session, inode_of(folder, File::kIndex), static_cast<off_t>(offset),
-                                           &buffer, FUSE_BUF_NO_SPLICE);
-    CHECK(rc == 0 || rc == -ENOENT);  // otherwise the program would keep a stale page cache
-  });
+  // SQLite merges the locks of files with one inode number, but `cp` wants the number that stat() has given for the link.
+  const bool may_be_sqlite =
+      (flags & (O_ACCMODE | O_NOFOLLOW)) != O_RDONLY || server.folders.had_stat(inode_of(folder, File::kDatabase));
+  return server.folders.open(folder, may_be_sqlite ? Folders::Inode::kOwn : Folders::Inode::kOfDatabase,
+                             [&server, folder](std::size_t offset, base::ByteView bytes) {
+                               fuse_bufvec buffer{};
+                               buffer.count = 1;
+                               buffer.buf[0].size = bytes.size();
+                               buffer.buf[0].mem = const_cast<std::byte*>(bytes.data());
+                               const int rc =
+                                   libfuse()->notify_store(server.session, inode_of(folder, File::kIndex),
+                                                           static_cast<off_t>(offset), &buffer, FUSE_BUF_NO_SPLICE);
+                               CHECK(rc == 0 || rc == -ENOENT);  // otherwise the program would keep a stale page cache
+                             });
 }
 
 // Only the -shm uses the kernel's cache, because SQLite maps it.
@@ -211,9 +221,17 @@ void on_write(fuse_req_t request, fuse_ino_t inode, const char* data, size_t len
   if (is_late || on_connection(request, inode, write)) libfuse()->reply_write(request, length);
 }
 
-// A -shm always has another user. Its first user would reset it.
-void on_getlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info*, struct flock* lock) {
-  lock->l_type = file_of(inode) == File::kIndex ? F_RDLCK : F_UNLCK;
+// Each close() of a process ends its POSIX locks. The release comes only with the last descriptor of all processes.
+void on_flush(fuse_req_t request, fuse_ino_t inode, fuse_file_info* file) {
+  const auto connection =
+      file_of(inode) == File::kDatabase ? server_of(request).folders.find(folder_of(inode)) : nullptr;
+  if (connection != nullptr) connection->end_locks_of(file->lock_owner);
+  libfuse()->reply_err(request, 0);
+}
+
+// No other connection has these files.
+void on_getlk(fuse_req_t request, fuse_ino_t, fuse_file_info*, struct flock* lock) {
+  lock->l_type = F_UNLCK;
   libfuse()->reply_lock(request, lock);
 }
 
@@ -242,6 +260,7 @@ fuse_lowlevel_ops operations() {
   all.open = on_open;
   all.read = on_read;
   all.write = on_write;
+  all.flush = on_flush;
   all.release = on_release;
   all.readdir = [](fuse_req_t request, fuse_ino_t, size_t, off_t, fuse_file_info*) {
     libfuse()->reply_buf(request, nullptr, 0);

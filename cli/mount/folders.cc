@@ -1,7 +1,6 @@
 // See folders.h.
 #include "cli/mount/folders.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -31,24 +30,24 @@ bool Folders::admits(std::uint64_t folder, uid_t user) {
   return false;
 }
 
-void Folders::note_stat(std::uint64_t folder) {
+void Folders::note_stat(std::uint64_t inode) {
   const base::MutexLock lock(mutex_);
-  std::uint64_t& highest = looked_at_[folder % looked_at_.size()];
-  highest = std::max(highest, folder);
+  std::uint64_t& highest = looked_at_[inode % looked_at_.size()];
+  highest = std::max(highest, inode);
 }
 
-bool Folders::may_be_sqlite(std::uint64_t folder, int flags) const {
-  return (flags & O_ACCMODE) != O_RDONLY || (flags & O_NOFOLLOW) != 0 ||
-         looked_at_[folder % looked_at_.size()] >= folder;
+bool Folders::had_stat(std::uint64_t inode) {
+  const base::MutexLock lock(mutex_);
+  return looked_at_[inode % looked_at_.size()] >= inode;
 }
 
 bool Folders::has_own_inode(std::uint64_t folder) {
   const base::MutexLock lock(mutex_);
   const auto found = connections_.find(folder);
-  return found != connections_.end() && found->second.has_own_inode;
+  return found != connections_.end() && found->second.inode == Inode::kOwn;
 }
 
-int Folders::open(std::uint64_t folder, int flags, SharedIndex::Store store) {
+int Folders::open(std::uint64_t folder, Inode inode, SharedIndex::Store store) {
   Database& database = database_of(folder);
   const base::Micros deadline = base::now() + kCloseDelayMax;
   bool is_free = false;
@@ -60,7 +59,7 @@ int Folders::open(std::uint64_t folder, int flags, SharedIndex::Store store) {
   if (is_free) {
     auto connection = std::make_shared<Connection>(database.shared, database.local, std::move(store));
     const base::MutexLock lock(mutex_);
-    connections_[folder] = {std::move(connection), may_be_sqlite(folder, flags)};
+    connections_[folder] = {std::move(connection), inode};
     return 0;
   }
   database.shared.tell(

@@ -34,13 +34,15 @@ class Folders {
   // Only root, the launcher's user, and the owner of the folder with the mapped path, to whom an entry point may change.
   bool admits(std::uint64_t folder, uid_t user);
 
-  // SQLite merges the locks of files with one inode number, but `cp` wants the number that stat() has given. So a database file has the
-  // number of its database, unless SQLite may have opened it: for writing, or by a name that was resolved and looked at before.
-  void note_stat(std::uint64_t folder);
-  bool has_own_inode(std::uint64_t folder);
+  // A stat() within a folder shows that the program has resolved the link itself. An old inode may count as seen although it was not.
+  void note_stat(std::uint64_t inode);
+  bool had_stat(std::uint64_t inode);
 
-  // `flags`: of open(). Returns 0 or an errno. EBUSY: the folder has a connection.
-  int open(std::uint64_t folder, int flags, SharedIndex::Store store);
+  // The number that stat() shows for the database file.
+  enum class Inode : std::uint8_t { kOwn, kOfDatabase };
+  bool has_own_inode(std::uint64_t folder);
+  // Returns 0 or an errno. EBUSY: the folder has a connection.
+  int open(std::uint64_t folder, Inode inode, SharedIndex::Store store);
   void close(std::uint64_t folder);
   // Shared with the requests that are running. Null: the database file is not open.
   std::shared_ptr<Connection> find(std::uint64_t folder);
@@ -48,16 +50,14 @@ class Folders {
  private:
   struct Open {
     std::shared_ptr<Connection> connection;
-    bool has_own_inode = true;
+    Inode inode = Inode::kOwn;
   };
-  [[nodiscard]] bool may_be_sqlite(std::uint64_t folder, int flags) const REQUIRES(mutex_);
 
   std::deque<Database> databases_;
   std::atomic<std::uint64_t> last_serial_ = 0;
   base::Mutex mutex_;
   base::CondVar closed_;
-  std::array<std::uint64_t, 256> looked_at_
-      GUARDED_BY(mutex_) = {};  // the highest folder with a stat(), by its remainder
+  std::array<std::uint64_t, 8192> looked_at_ GUARDED_BY(mutex_) = {};  // the highest inode, by its remainder
   std::map<std::uint64_t, Open> connections_ GUARDED_BY(mutex_);
 };
 

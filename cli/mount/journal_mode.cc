@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "pages/sums.h"
+#include "vfs/shim/names.h"
 #include "vfs/wal_frame.h"
 
 namespace cli::mount {
@@ -17,7 +18,7 @@ constexpr std::size_t kWriteVersionAt = 18;  // 1: rollback journal, 2: WAL
 constexpr std::size_t kReadVersionAt = 19;
 constexpr std::size_t kCounterAt = 24;
 constexpr std::size_t kPageCountAt = 28;
-constexpr std::size_t kSchemaCookieAt = 40;
+
 constexpr std::size_t kValidForAt = 92;
 
 // In the journal. Its magic stands alone only behind the name of a super-journal.
@@ -41,6 +42,10 @@ int JournalMode::refuse(const std::string& why) {
 int JournalMode::begin_read() {
   const Replayer::Lock outcome = replayer_.begin_read();
   if (outcome != Replayer::Lock::kGranted) return outcome == Replayer::Lock::kBusy ? EAGAIN : kIoError;
+  if (base::Bytes first; !counted_state_) {
+    if (replayer_.read_page(1, first) != 0) return replayer_.end_read(), kIoError;
+    counter_ = base::load_be32(&first[kCounterAt]) + 0x80000000;
+  }
   // After a failed commit SQLite may have cached the next counter.
   if (std::exchange(counted_state_, replayer_.snapshot().state) != replayer_.snapshot().state) counter_ += 2;
   return 0;
@@ -60,8 +65,8 @@ int JournalMode::create(base::ByteView journal_header) {
   if (const base::Status created = database_.create(wanted); !created) return refuse(base::to_string(created.error()));
   base::Bytes first;
   has_lost_creation_ = begin_read() != 0 || replayer_.begin_write(creator_) != Replayer::Lock::kGranted ||
-                       page_size() != wanted || replayer_.snapshot().page_count != 1 ||
-                       replayer_.read_page(1, first) != 0 || base::load_be32(&first[kSchemaCookieAt]) != 0;
+                       page_size() != wanted || replayer_.read_page(1, first) != 0 ||
+                       first != vfs::make_first_page(wanted, vfs::AutoVacuum::kNone);
   if (has_lost_creation_) replayer_.end_read();
   return 0;
 }
@@ -110,6 +115,8 @@ int JournalMode::append_frame(pages::PageNo page, base::ByteView image, pages::P
 }
 
 int JournalMode::write(std::int64_t offset, base::ByteView bytes) {
+  if (has_lost_creation_)
+    return refuse("another connection has created the database meanwhile; run the transaction again");
   if (!replayer_.is_writing())
     return refuse(
         "the mount cannot serve locking_mode=EXCLUSIVE, or a VFS without SQLite's usual locks; use the defaults");
@@ -153,7 +160,7 @@ int JournalMode::commit() {
   const pages::PageNo count = base::load_be32(&first_page_[kPageCountAt]);
   const pages::PageNo lock_byte = pages::lock_byte_page(page_size());
   if (!base::text_of(first_page_).starts_with(kDatabaseMagic) || count == 0 ||
-      (count > page_count_.value_or(0) && count != lock_byte))
+      count - (count == lock_byte ? 1 : 0) > page_count_.value_or(0))
     return refuse(
         "the program writes no plain SQLite file. Turn its encryption off, and encrypt the node's disk instead");
   base::Bytes image(page_size());

@@ -18,6 +18,9 @@ class JournalMode {
   JournalMode(MountedDatabase& database, Replayer& replayer)
       : database_(database), replayer_(replayer), journal_(database.data_dir()) {}
 
+  // SQLite has cached pages in WAL mode.
+  void forget_counter() { counted_state_.reset(); }
+
   // --- SQLite's locks: SHARED, RESERVED, EXCLUSIVE, and back ---
   void begin_empty() { is_empty_ = true; }  // the database does not exist
   int begin_read();
@@ -55,7 +58,7 @@ class JournalMode {
   bool wants_wal_ = false;
 
   // The real change counter does not change in WAL mode. SQLite gets this one, which is far from any real one that it has cached.
-  std::uint32_t counter_ = 0x80000000;
+  std::uint32_t counter_ = 0;
   std::optional<std::uint64_t> counted_state_;
 
   bool is_empty_ = false;  // SQLite sees a file of 0 bytes below its own pages

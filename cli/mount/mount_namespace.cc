@@ -98,7 +98,7 @@ base::Status MountNamespace::pin_folders(const std::string& path) {
     if (::mkdir(pin.c_str(), 0700) != 0 ||
         (::mount(folder.c_str(), pin.c_str(), "", MS_BIND, "") != 0 &&
          ::mount(folder.c_str(), pin.c_str(), "", MS_BIND | MS_REC, "") != 0) ||
-        ::mount("hiqlite", pin.c_str(), "tmpfs", MS_RDONLY, "mode=0") != 0)
+        ::mount("hiqlite", pin.c_str(), "tmpfs", MS_RDONLY, "mode=0555") != 0)
       return cannot_mount(folder.string());
   }
   return set_propagation(point_, MS_PRIVATE) ? base::ok() : cannot_mount(point_);

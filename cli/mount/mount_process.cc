@@ -34,8 +34,9 @@ constexpr char kRootsPoint[] = "/run/hiqlite-mount";
 base::Result<std::string> make_mount_point(const std::string& data_dir) {
   const auto make = [](const std::string& path) { return ::mkdir(path.c_str(), 0755) == 0 || errno == EEXIST; };
   if (::geteuid() == 0 && make(kRootsPoint)) return std::string(kRootsPoint);
-  if (make(data_dir + "/mount")) return data_dir + "/mount";
-  return base::make_error(base::Code::kPermission, "cannot create " + data_dir + "/mount: " + std::strerror(errno));
+  if (make(data_dir + "/.hiqlite-mount")) return data_dir + "/.hiqlite-mount";
+  return base::make_error(base::Code::kPermission,
+                          "cannot create " + data_dir + "/.hiqlite-mount: " + std::strerror(errno));
 }
 
 class MountProcess {

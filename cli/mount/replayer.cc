@@ -105,6 +105,16 @@ Replayer::Lock Replayer::begin_write(pid_t process) {
   return refuse(rc == SQLITE_BUSY_SNAPSHOT ? Lock::kStale : Lock::kBusy);
 }
 
+// SQLite asks again each millisecond.
+bool Replayer::begin_read_and_write(pid_t process) {
+  is_contended_ = true;
+  if (begin_read() != Lock::kGranted) return false;
+  if (begin_write(process) == Lock::kGranted) return true;
+  end_read();
+  read_was_refused_ = true;
+  return false;
+}
+
 void Replayer::end_write() {
   if (std::exchange(is_writing_, false)) lock_index(kShimWrite, SQLITE_SHM_UNLOCK | SQLITE_SHM_EXCLUSIVE);
 }

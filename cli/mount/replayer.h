@@ -40,6 +40,8 @@ class Replayer {
   void end_read();
   Lock begin_write(pid_t process);
   void end_write();
+  // False: it is busy, and there is no snapshot.
+  bool begin_read_and_write(pid_t process);
   [[nodiscard]] bool is_reading() const { return is_reading_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
   // Valid while there is a snapshot.

@@ -5,7 +5,7 @@ namespace cli::mount {
 
 void WalMode::reset() {
   reader_ = 0;
-  looks_again_ = is_refusing_ = false;
+  checkpoints_ = looks_again_ = is_refusing_ = false;
   show_unknown_state();
 }
 
@@ -35,7 +35,6 @@ int WalMode::lock_reader(const FileLock& lock) {
     return EAGAIN;
   }
   reader_ = lock.start;
-  owner_ = lock.owner;
   if (outcome == Replayer::Lock::kBroken) {  // SQLite empties its cache, and its first read fails
     if (!std::exchange(looks_again_, !looks_again_)) show_unknown_state();
     return 0;
@@ -46,7 +45,12 @@ int WalMode::lock_reader(const FileLock& lock) {
 }
 
 int WalMode::lock_writer(const FileLock& lock) {
-  if (reader_ == 0) return 0;  // a checkpoint, which finds nothing to copy
+  if (reader_ == 0 && checkpoints_) return 0;  // it finds nothing to copy
+  if (reader_ == 0) {                          // with SQLITE_ENABLE_SETLK_TIMEOUT the write lock comes first
+    if (!replayer_.begin_read_and_write(lock.process)) return EAGAIN;
+    if (shown_state_ != replayer_.snapshot().state) show_snapshot();
+    return 0;
+  }
   const Replayer::Lock outcome = looks_again_ ? Replayer::Lock::kBusy : replayer_.begin_write(lock.process);
   // SQLite finds another header, unlocks, and returns SQLITE_BUSY_SNAPSHOT.
   if (outcome == Replayer::Lock::kStale) show_unknown_state();
@@ -55,9 +59,9 @@ int WalMode::lock_writer(const FileLock& lock) {
 
 void WalMode::unlock(const FileLock& lock) {
   if (lock.start == FileLock::kWrite) replayer_.end_write();
-  if (lock.start != reader_) return;
-  reader_ = 0;
-  if (looks_again_ || replayer_.is_writing() || !replayer_.is_reading()) return;
+  if (lock.start == FileLock::kCheckpoint) checkpoints_ = false;
+  if (lock.start == reader_) reader_ = 0;
+  if (reader_ != 0 || looks_again_ || replayer_.is_writing() || !replayer_.is_reading()) return;
   // SQLite keeps the header of its commit, and with it its page cache.
   if (const std::uint32_t frames = replayer_.snapshot().committed_frames; frames != 0 && shown_state_)
     index_.set_checkpointed(frames);
@@ -66,13 +70,10 @@ void WalMode::unlock(const FileLock& lock) {
 
 int WalMode::lock(const FileLock& lock) {
   if (lock.start < FileLock::kWrite || lock.start > FileLock::kLastReader) return 0;
-  const bool unlocks = lock.type == FileLock::Type::kUnlock;
-  // After a fork, parent and child have the same connection. They take turns.
-  if (replayer_.is_reading() && lock.owner != owner_) return unlocks ? 0 : EAGAIN;
-  if (unlocks) return unlock(lock), 0;
+  if (lock.type == FileLock::Type::kUnlock) return unlock(lock), 0;
   if (is_refusing_) return lock_while_refusing(lock);
   if (lock.start == FileLock::kWrite) return lock_writer(lock);
-  if (lock.start == FileLock::kCheckpoint) return 0;
+  if (lock.start == FileLock::kCheckpoint) return checkpoints_ = true, 0;
   if (lock.start == FileLock::kRecover) return EAGAIN;
   if (lock.type == FileLock::Type::kShared) return lock_reader(lock);
   if (lock.start == FileLock::kFirstReader) return EAGAIN;  // a checkpoint wants to copy frames

@@ -37,7 +37,7 @@ class WalMode {
   SharedIndex& index_;
   std::optional<std::uint64_t> shown_state_;  // the state that the header stands for
   std::int64_t reader_ = 0;                   // the byte of SQLite's read lock; 0: it has none
-  std::uint64_t owner_ = 0;                   // of that lock
+  bool checkpoints_ = false;                  // SQLite has the lock CKPT
   bool looks_again_ = false;                  // SQLite finds a new header, so it unlocks and locks again
   bool is_refusing_ = false;                  // a read lock, with SQLITE_BUSY_RECOVERY
 };

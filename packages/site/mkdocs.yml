@@ -33,7 +33,9 @@ nav:
       - docs/guides/run.md
       - docs/guides/grow.md
       - docs/guides/development.md
+      - docs/guides/mount.md
       - docs/guides/run-gitea.md
+      - docs/guides/run-pocketbase.md
       - docs/guides/languages.md
       - docs/guides/python.md
       - docs/guides/processes.md
@@ -109,6 +111,7 @@ nav:
       - Storage: docs/internals/storage.md
       - Reads: docs/internals/reads.md
       - Processes: docs/internals/attached-processes.md
+      - docs/internals/mount.md
       - Shared state: docs/internals/shared-state.md
       - Backups and CDC: docs/internals/backups-cdc.md
       - Threads: docs/internals/threads.md

@@ -1,0 +1,128 @@
+"""How the launcher chooses the mount, who may use it, and how its processes end."""
+import os
+import signal
+
+from harness import PATIENCE, prepared, read_proc, scenes, wait_until
+from mount.mounted import MOUNT, descendant, machines, start_python
+from run.launching import HIQLITE, PYTHON, Machine, ask, finish, is_running, without_waits
+from run.test_supervised import AS_NOBODY, NOBODY, image
+from support.mount import need_mount
+
+SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs", "sql_lines.c")
+WRITE = "sqlite3 data/app.db 'CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1); SELECT count(*) FROM t'"
+
+
+def with_own_device(mode):
+    """A shell command after which this mount namespace has a /dev/fuse with that mode. The folder `dev` must exist."""
+    return f"mount -t tmpfs dev dev; mknod -m {mode} dev/fuse c 10 229; mount --bind dev/fuse /dev/fuse"
+
+
+def options_work_with_a_static_program(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.call("cc", "-static", SOURCE, "-o", "static", "-lsqlite3", "-lm")
+        machine.call("sqlite3", "app.db", "CREATE TABLE t AS SELECT 'imported' AS x")
+        init = "echo \"INSERT INTO t VALUES ('init')\" | ./static app.db >/dev/null"
+        program = machine.start("./static", "app.db", options=["--import", "--init", init, "--init-exclusive", "--singleton", "one"])
+        assert ask(program, "SELECT group_concat(x) FROM t") == "ok imported,init"
+        standby = machine.start("./static", "app.db", options=["--singleton", "one"])
+        machine.wait_for_log("standing by")
+        assert ask(program, "INSERT INTO t VALUES ('first')") == "ok" and finish(program) == 0
+        assert ask(standby, "SELECT group_concat(x) FROM t") == "ok imported,init,first"
+        assert machine.is_placeholder() and machine.sql("SELECT count(*) FROM t") == ["3"]
+        for options, remedy in (["--db", "users/*.db"], "--db for each file"), (["--allow-reset"], "leave out"), (["--pipeline", "full"], "leave that"):
+            said = machine.run("./static", options=options, code=1).stderr
+            assert "fully statically" in said and remedy in said, said
+
+
+def launcher_ends_as_its_program(workspace):
+    counts = """
+import signal, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGRTMIN, signal.SIGRTMIN + 1])
+print(flush=True)
+sys.exit(sum(1 for _ in iter(lambda: signal.sigwait([signal.SIGRTMIN, signal.SIGRTMIN + 1]), signal.SIGRTMIN + 1)))
+"""
+    with machines(workspace, 1) as (_, (machine,)):
+        for options in MOUNT, [*MOUNT, "--singleton", "one"]:
+            machine.run("sh", "-c", 'test -z "$LD_PRELOAD" && exit 7', options=options, code=7)
+            assert "cannot run missing" in machine.run("missing", options=options, code=127).stderr
+            assert "left processes behind" in machine.run("sh", "-c", "tail -f /dev/null &", options=options).stderr
+            program = machine.start(PYTHON, "-c", counts, options=options)
+            program.stdout.readline()
+            for number in signal.SIGRTMIN, signal.SIGRTMIN, signal.SIGRTMIN + 1:
+                program.send_signal(number)
+            assert program.wait(PATIENCE) == 2
+            program = machine.start("cat", options=options)
+            assert ask(program, "runs") == "runs"
+            program.terminate()
+            assert program.wait(PATIENCE) == -signal.SIGTERM
+
+
+def kills_leave_no_mount(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        for victim in "launcher", "hql-mount", "python3":
+            program = start_python(machine)
+            assert ask(program, "db = connect(); db.execute('BEGIN'); db.execute('INSERT INTO t VALUES (0)')") == "ok"
+            processes = {"launcher": program.pid} | {name: descendant(program.pid, name) for name in ("hql-mount", "python3")}
+            assert "fuse.hiqlite" in read_proc(f"/proc/{processes['python3']}/mounts") and workspace.path not in read_proc("/proc/self/mounts")
+            os.kill(processes[victim], signal.SIGKILL)
+            wait_until(lambda pids=processes: not any(map(is_running, pids.values())), f"all to end with {victim}")
+            assert machine.is_placeholder() and machine.sql("INSERT INTO t VALUES (1); SELECT min(x) FROM t") == ["1"]
+
+
+def runs_without_root(workspace):
+    with image(workspace) as machine:
+        machine.call("sh", "-ec", f"mkdir -m 755 dev data node; chown {NOBODY}:{NOBODY} data node")
+
+        def run(user, program, mode="666", code=0):
+            launcher = f"{user} bin/hiqlite run -c {{}} --data-dir node --db data/app.db --mount -- {program}"
+            return machine.call("unshare", "-m", "sh", "-ec", f"{with_own_device(mode)}; exec {launcher}", code=code)
+
+        done = run(AS_NOBODY, WRITE)
+        assert done.stdout == "1\n" and without_waits(done.stderr) == "", done
+        identity = "sh -c 'id -u; grep CapEff /proc/self/status'"
+        assert run(AS_NOBODY, identity).stdout.split() == [str(NOBODY), "CapEff:", "0" * 16]
+        port = "--inh-caps +net_bind_service{0} --ambient-caps +net_bind_service{0}"
+        assert "no capabilities" in run(f"{AS_NOBODY} {port.format('')}", WRITE).stderr
+        assert run(f"{AS_NOBODY} {port.format(',+sys_admin')}", identity).stdout.split()[2] == "0000000000000400"
+        assert "chmod 666 /dev/fuse" in run(AS_NOBODY, WRITE, mode="600", code=1).stderr
+        machine.call("sh", "-ec", "cp /bin/true setuid; chmod 4755 setuid")
+        assert os.statvfs(machine.folder).f_flag & os.ST_NOSUID or "lose its privileges" in run(AS_NOBODY, "./setuid", code=1).stderr
+
+
+def only_the_owner_of_the_folder_is_admitted(workspace):
+    other = "setpriv --reuid=65533 --regid=65533 --clear-groups"
+    with image(workspace) as machine:
+        for data_dir in "node", "data/node":
+            def run(script, code=0, data_dir=data_dir):
+                return machine.call("bin/hiqlite", "run", "--data-dir", data_dir, "--db", "data/app.db", "--mount", "--", "sh", "-ec", script,
+                                    code=code)
+
+            machine.call("sh", "-ec", "rm -rf data; mkdir -m 755 data")
+            entry = f"chown -R {NOBODY}:{NOBODY} data; exec {AS_NOBODY} {WRITE}"
+            assert [run(entry).stdout for _ in range(3)] == ["1\n", "2\n", "3\n"]
+            done = run(f"{other} cat data/app.db", code=1)
+            assert done.stdout == "" and "Permission denied" in done.stderr and "user 65533 may not use it" in done.stderr, done
+        program = machine.start("cat", db="data/app.db", options=["--data-dir", "data/node", *MOUNT])
+        assert ask(program, "runs") == "runs"
+        inside = f"/proc/{descendant(program.pid, 'cat')}/root"
+        assert "Permission denied" in machine.call("sh", "-c", f"{other} ls {inside}/run/hiqlite-mount/", code=None).stderr
+        assert "It has no data" in machine.call("sh", "-c", f"{other} cat data/app.db").stdout
+
+
+def message_names_what_is_missing(workspace):
+    hide_library = "for f in $(/sbin/ldconfig -p | sed -n 's/.*libfuse3.so.*=> //p'); do mount --bind /dev/null $f; done"
+    take_right = "echo 0 > /proc/sys/user/max_user_namespaces; set -- setpriv --bounding-set -sys_admin --inh-caps -sys_admin \"$@\""
+    with Machine(workspace) as machine:
+        machine.call("cc", "-static", SOURCE, "-o", "static", "-lsqlite3", "-lm")
+        missing = {hide_library: "package fuse3", "mount -t tmpfs dev /dev": "--device /dev/fuse", take_right: "right to mount"}
+        for step, remedy in missing.items():
+            for words in ["--", "./static"], ["--mount", "--", "true"]:
+                said = machine.call("unshare", "-Urm", "sh", "-ec", f'{step}; exec "$@"', "sh", HIQLITE, "run", "--db", "app.db", *words, code=1).stderr
+                assert [each for each in missing.values() if each in said] == [remedy], said
+        assert os.listdir(machine.folder) == ["static"]
+
+
+SCENES = scenes(*prepared(need_mount, kills_leave_no_mount),
+                slow=prepared(need_mount, options_work_with_a_static_program, launcher_ends_as_its_program, runs_without_root,
+                              only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing))

@@ -1,0 +1,123 @@
+"""What a program on the mount finds at its path, and what happens when the program or somebody else replaces that path."""
+import os
+import shutil
+
+from harness import PATIENCE, prepared, read_plain, scenes, wait_until
+from mount.mounted import MOUNT, machines, start_python
+from run.launching import Machine, ask, finish
+from support.mount import need_mount
+
+BUSY = "Device or resource busy"
+
+
+def first_write_creates_the_database(workspace):
+    with machines(workspace, 1) as (cluster, (machine,)):
+        for _ in range(2):
+            program = start_python(machine)
+            assert ask(program, "os.path.exists('app.db')") == "False"
+            assert ask(program, "connect('file:app.db?mode=rw', uri=True)") == "SQLITE_CANTOPEN"
+            assert ask(program, "one(db := connect(), 'SELECT count(*) FROM sqlite_schema'), os.path.getsize('app.db')") == "(0, 0)"
+            assert finish(program) == 0 and not os.path.exists(cluster.servers[0].file("app.db"))
+        program = start_python(machine)
+        assert ask(program, "one(early := connect(), 'PRAGMA page_count')") == "0"
+        inode = os.stat(machine.path("app.db")).st_ino
+        first = "PRAGMA page_size = 16384; PRAGMA auto_vacuum = 2; PRAGMA encoding = 'UTF-16le'; CREATE TABLE t AS SELECT 7 AS x"
+        assert ask(program, f'connect().executescript("{first}")') == "ok"
+        wait_until(lambda: os.path.getsize(machine.path("app.db")) == 997, "the placeholder")
+        assert os.stat(machine.path("app.db")).st_ino == inode, "another file would have lost the mount"
+        assert ask(program, "one(early, 'SELECT x FROM t'), one(connect(), 'PRAGMA journal_mode')") == "(7, 'wal')"
+        assert finish(program) == 0 and machine.log() == "", machine.log()
+        assert machine.sql("PRAGMA page_size; PRAGMA auto_vacuum; PRAGMA encoding; SELECT x FROM t") == ["16384", "2", "UTF-16le", "7"]
+
+
+def creators_take_turns(workspace):
+    create = "db = connect(); db.executescript('PRAGMA page_size = {};CREATE TABLE IF NOT EXISTS t(x);INSERT INTO t VALUES (1)')\n"
+    with machines(workspace, 3) as (_, every):
+        programs = [start_python(machine) for machine in every + every]
+        assert [ask(program, "os.path.exists('app.db')") for program in programs] == ["False"] * 6
+        for at, program in enumerate(programs):
+            program.stdin.write(create.format(1024 << at))
+            program.stdin.flush()
+        assert [program.stdout.readline() for program in programs] == ["ok\n"] * 6
+        assert [ask(program, "one(db, 'SELECT count(*) FROM t')") for program in programs] == ["6"] * 6
+
+
+def program_cannot_replace_its_path(workspace):
+    with Machine(workspace) as machine:
+        for folder in "site/data", "site/other":
+            os.makedirs(machine.path(folder))
+        machine.call("sqlite3", "site/other/app.db", "CREATE TABLE t AS SELECT 'restored' AS x")
+        program = start_python(machine, db="site/data/app.db")
+        assert ask(program, "path = 'site/data/app.db'; connect(path).execute('CREATE TABLE t AS SELECT 7 AS x')") == "ok"
+        for attempt in ("os.remove(path)", "os.rename(path, 'old.db')", "os.rename('site/other/app.db', path)", "os.rename('site/data', 'old')",
+                        "os.rename('site', 'old')"):
+            assert ask(program, attempt) == BUSY, attempt
+        for attempt in ("shutil.copyfile('site/other/app.db', path)", "os.truncate(path, 0)", "os.remove(os.path.realpath(path))",
+                        "os.write(os.open(path, os.O_WRONLY), bytes(4096))"):
+            assert ask(program, attempt) == "Operation not permitted", attempt
+        assert "hiqlite import --replace" in machine.log()
+        # Its other files and folders move as ever.
+        for attempt in "os.rename('site/other', 'site/data/other')", "os.rename('site/data/other/app.db', 'site/b.db')", "os.chmod(path, 0o640)":
+            assert ask(program, attempt) == "ok", attempt
+        assert ask(program, "one(connect(path), 'SELECT x FROM t')") == "7" and finish(program) == 0
+
+
+def path_is_replaced_from_outside(workspace):
+    with machines(workspace, 1) as (cluster, (machine,)):
+        def start():
+            program = start_python(machine)
+            assert ask(program, "one(connect(), 'SELECT x FROM t')") == "7"
+            return program
+
+        machine.sql("CREATE TABLE t AS SELECT 7 AS x")
+        program = start()
+        shutil.copy(machine.path("app.db"), machine.path("copy"))
+        os.rename(machine.path("copy"), machine.path("app.db"))
+        machine.wait_for_log("harmless after a deployment")
+        wait_until(lambda: ask(program, "os.path.islink('app.db')") == "True", "the mount to cover the copy")
+        assert ask(program, "one(connect(), 'SELECT x FROM t')") == "7"
+
+        machine.call("sqlite3", "plain.db", "CREATE TABLE t(x)")
+        os.rename(machine.path("plain.db"), machine.path("app.db"))
+        assert program.wait(PATIENCE) == 1
+        os.remove(machine.path("app.db"))
+        program = start()
+        cluster.servers[0].execute("SELECT hql_drop_database('app.db')")
+        assert program.wait(PATIENCE) == 1 and "its database was dropped" in machine.log()
+
+
+def file_copy_has_one_snapshot(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t AS SELECT value AS x, randomblob(1000) FROM generate_series(1, 100)")
+        machine.run("sh", "-ec", "cp app.db cp.db; tar -chf tar app.db; tar -xOf tar > tar.db; test app.db -ef app.db", options=MOUNT)
+        program = start_python(machine)
+        assert ask(program, "file = open('app.db', 'rb', 0); begin = file.read(5000); time = os.path.getmtime('app.db')") == "ok"
+        assert ask(program, "os.path.getmtime('app.db') == time") == "True"
+        machine.sql("DELETE FROM t WHERE x > 1; VACUUM")
+        assert ask(program, "os.path.getmtime('app.db') > time") == "True"
+        assert ask(program, "open('slow.db', 'wb', 0).write(begin + file.readall()) > 100000") == "True"
+        for copy in "cp.db", "tar.db", "slow.db":
+            assert machine.call("sqlite3", copy, "PRAGMA integrity_check; SELECT sum(x) FROM t").stdout.split() == ["ok", "5050"], copy
+        # Readers have their own locks, although they open the file as `cp` does.
+        assert ask(program, "a, b = [connect('file:app.db?mode=ro', uri=True) for _ in 'ab']; a.execute('BEGIN'); one(a, 'SELECT x FROM t')") == "ok"
+        machine.sql("UPDATE t SET x = 2")
+        assert ask(program, "one(b, 'SELECT x FROM t'), one(a, 'SELECT x FROM t')") == "(2, 1)"
+
+
+def unknown_database_is_not_empty(workspace):
+    with machines(workspace, 3) as (cluster, (machine, other, _)):
+        program = start_python(machine, "--attach")
+        assert ask(program, "one(db := connect(timeout=0), 'SELECT count(*) FROM sqlite_schema')") == "0"
+        cluster.servers[0].kill()
+        other.sql("CREATE TABLE t(x)")
+        assert ask(program, "os.path.getsize('app.db') > 0") == "True"
+        assert ask(program, "one(db, 'SELECT count(*) FROM sqlite_schema')") == "SQLITE_BUSY"
+        cluster.servers[0].start()
+        cluster.wait_healthy()
+        assert ask(program, "db.execute('INSERT INTO t VALUES (1)')") == "ok"
+        assert read_plain(cluster.servers[0].file("app.db"), "SELECT x FROM t") == ["1"]
+
+
+SCENES = scenes(*prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path),
+                slow=prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot,
+                              unknown_database_is_not_empty))

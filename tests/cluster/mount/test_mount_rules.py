@@ -1,0 +1,162 @@
+"""What the mount refuses, how its failures reach the program, and the cases that only look like those."""
+import os
+import signal
+
+from harness import PATIENCE, prepared, scenes, wait_until
+from mount.mounted import descendant, machines, start_python
+from run.launching import ask, finish
+from support.mount import need_mount
+
+REPORTS = ("--lost-write", "error")
+LOST_WRITE_STATUS = 74
+INSERT = "db.execute('INSERT INTO t VALUES (0)')"
+# The kernel writes the -shm back, drops it from its cache, and reads it again.
+EVICT = """
+def evict():
+    libc = ctypes.CDLL(None)
+    for line in open("/proc/self/maps").read().splitlines():
+        if line.endswith("db-shm"):
+            begin, end = (int(each, 16) for each in line.split()[0].split("-"))
+            assert libc.msync(ctypes.c_void_p(begin), end - begin, 4) == libc.madvise(ctypes.c_void_p(begin), end - begin, 4) == 0
+    for fd in map(int, os.listdir("/proc/self/fd")):
+        if os.path.islink(f"/proc/self/fd/{fd}") and os.readlink(f"/proc/self/fd/{fd}").endswith("db-shm"):
+            os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
+    return int(open("/proc/self/stat").read().split()[11])  # major faults
+"""
+
+
+def refusals_name_their_remedy(workspace):
+    def pragmas(*settings):
+        return "db = connect(timeout=0); " + "; ".join(f"db.execute('PRAGMA {each}')" for each in settings)
+
+    def uri(parameter):
+        return f"db = connect('file:app.db?{parameter}', timeout=0, uri=True)"
+
+    refused = {
+        pragmas("journal_mode = MEMORY"): "use WAL, DELETE",
+        pragmas("journal_mode = OFF"): "use WAL, DELETE",
+        pragmas("locking_mode = EXCLUSIVE"): "locking_mode=NORMAL",
+        pragmas("user_version", "locking_mode = EXCLUSIVE"): "locking_mode=NORMAL",
+        pragmas("journal_mode = DELETE", "locking_mode = EXCLUSIVE", "user_version = 1"): "locking_mode=EXCLUSIVE",
+        pragmas("journal_mode = DELETE", "page_size = 512") + "; db.execute('VACUUM')": "page size",
+        uri("vfs=unix-excl"): "default VFS",
+        uri("vfs=unix-dotfile"): "default VFS",
+        uri("vfs=unix-none"): "",
+        uri("nolock=1"): "",
+        "path = os.path.realpath('app.db'); first = connect(path); db = connect(path)": "open the path as it is",
+        pragmas("journal_mode = DELETE") + "; db.executescript(\"ATTACH 'b.db' AS b;BEGIN;CREATE TABLE b.t(x);INSERT INTO t VALUES (0);COMMIT\")":
+            "one database in a transaction",
+        "db = connect('c.db'); db.executescript(\"ATTACH 'app.db' AS a;PRAGMA a.journal_mode = DELETE;BEGIN;CREATE TABLE u(x);"
+        "INSERT INTO t VALUES (0);COMMIT\")": "two transactions",
+    }
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t AS SELECT 7 AS x")
+        for lines, remedy in refused.items():
+            machine.write("log", "")
+            program = start_python(machine, *REPORTS)
+            assert ask(program, f"{lines}; {INSERT}").startswith("SQLITE_"), lines
+            assert finish(program) == 0 and remedy in machine.log(), (lines, machine.log())
+        program = start_python(machine)
+        assert ask(program, "path = os.path.realpath('app.db'); connect(path).close(); one(connect(path), 'SELECT x FROM t')") == "ok"
+        assert ask(program, f"{pragmas('journal_mode = OFF')}; {INSERT}") == "" and program.wait(PATIENCE) == LOST_WRITE_STATUS
+        assert machine.sql("PRAGMA integrity_check; SELECT x FROM t") == ["ok", "7"]
+
+
+def former_holder_is_fenced(workspace):
+    """Neither the launcher nor its watchdog runs, so the program outlives its lease. Its driver would ignore that its commit fails."""
+    with machines(workspace, 3) as (_, (old, new, _)):
+        old.sql("CREATE TABLE t(x)")
+        for mode, options, answer in ("wal", (), ""), ("delete", (), ""), ("wal", REPORTS, "SQLITE_IOERR_WRITE"):
+            singleton = ("--singleton", mode + answer, "--lease-ms", "3000")
+            former = start_python(old, *singleton, *options)
+            assert ask(former, f"one(db := connect(), 'PRAGMA journal_mode = {mode}')") == mode
+            watchdog = descendant(former.pid, "hql-watchdog")
+            former.send_signal(signal.SIGSTOP)
+            os.kill(watchdog, signal.SIGSTOP)
+            try:
+                assert ask(start_python(new, *singleton[:2]), "connect().execute('INSERT INTO t VALUES (1)')") == "ok"
+                late = INSERT if options else "db.execute('INSERT INTO t VALUES (0) RETURNING x').close()"
+                former.stdin.write(late + "\n")
+                former.stdin.flush()
+                if not options:
+                    wait_until(lambda pid=watchdog: descendant(pid, "python3") is None, "the end of the program")
+                assert not options or former.stdout.readline().strip() == answer
+            finally:
+                os.kill(watchdog, signal.SIGCONT)
+            former.kill()
+            assert former.stdout.read() == ""
+        assert "HQL_FENCED" in old.log() and "--lost-write error" in old.log()
+        assert new.sql("SELECT group_concat(x) FROM t") == ["1,1,1"]
+
+
+def read_without_quorum_is_busy(workspace):
+    with machines(workspace, 3, "commit_timeout_ms = 2000\n") as (cluster, (machine, _, _)):
+        machine.sql("CREATE TABLE t AS SELECT 7 AS x")
+        program, local = start_python(machine), start_python(machine, "--consistency", "local")
+        assert ask(program, "wal, journal = connect(timeout=0), connect(timeout=0); journal.execute('PRAGMA journal_mode = DELETE')") == "ok"
+        assert ask(local, "one(db := connect(), 'SELECT x FROM t')") == ask(program, "one(wal, 'SELECT x FROM t')") == "7"
+        for server in cluster.servers[1:]:
+            server.kill()
+        wait_until(lambda: ask(program, "one(wal, 'SELECT x FROM t')") == "SQLITE_BUSY_RECOVERY", "the end of the read lease")
+        assert ask(program, "one(journal, 'SELECT x FROM t')") == "SQLITE_BUSY"
+        assert ask(program, "one(new := connect(timeout=0.2), 'SELECT x FROM t')") == "SQLITE_BUSY_RECOVERY"
+        assert ask(local, "one(db, 'SELECT x FROM t')") == "7"
+        cluster.servers[1].start()
+        wait_until(lambda: ask(program, "[one(db, 'SELECT x FROM t') for db in (wal, journal, new)]") == "[7, 7, 7]", "the quorum")
+
+
+def kernel_drops_the_wal_index(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program = start_python(machine)
+        assert ask(program, f"exec({EVICT!r})") == ask(program, "db = connect(); db.execute('PRAGMA cache_size = 2')") == "ok"
+        faults = int(ask(program, "evict()"))
+        rows = "INSERT INTO t SELECT zeroblob(3000) FROM json_each('[1,2,3,4,5,6,7,8,9,10]')"
+        for turn in range(1, 4):
+            for sql in "BEGIN", rows, "SAVEPOINT a", rows, "ROLLBACK TO a", "COMMIT", rows:
+                assert ask(program, f'db.execute("{sql}"); evict()') == "ok", sql
+            machine.sql(rows)
+            assert ask(program, "one(db, 'SELECT count(*) FROM t'), evict() > 0, one(db, 'PRAGMA integrity_check')") == f"({30 * turn}, True, 'ok')"
+        assert int(ask(program, "evict()")) >= faults + 20, "the kernel has kept the file"
+
+
+def forked_processes_take_turns(workspace):
+    fork = """
+def in_child(sql):
+    if os.fork() == 0:
+        try:
+            db.execute(sql)
+        finally:
+            os._exit(sys.exc_info()[0] is not None)
+    return os.waitstatus_to_exitcode(os.wait()[1])
+"""
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program = start_python(machine)
+        assert ask(program, f"exec({fork!r})") == "ok"
+        for at, mode in enumerate(("wal", "delete")):
+            assert ask(program, f"db = connect(); db.execute('PRAGMA journal_mode = {mode}'); {INSERT}") == "ok"
+            assert ask(program, "in_child('INSERT INTO t VALUES (1)')") == "0"
+            assert ask(program, f"db.execute('BEGIN'); {INSERT}; os.system('true'); db.execute('COMMIT')") == "ok"
+            assert ask(program, "one(db, 'SELECT count(*) FROM t')") == str(3 * at + 3)
+        assert machine.sql("PRAGMA integrity_check; SELECT count(*), sum(x) FROM t") == ["ok", "6|2"]
+
+
+def computing_transaction_is_not_idle(workspace):
+    with machines(workspace, 1, "idle_transaction_timeout_ms = 2000\n") as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program, waiter = start_python(machine, *REPORTS), machine.start_sql()
+        spin = "end = time.monotonic() + 5; any(time.monotonic() > end for _ in iter(int, 1))"
+        for work, outcome in (spin, "ok"), ("time.sleep(5)", "SQLITE_IOERR_WRITE"):
+            assert ask(program, f"db = connect(); db.execute('BEGIN'); {INSERT}") == "ok"
+            waiter.stdin.write("INSERT INTO t VALUES (1)\n")
+            waiter.stdin.flush()
+            assert ask(program, work) == "ok"
+            assert ask(program, "db.execute('COMMIT')") == outcome
+            assert waiter.stdout.readline() == "[]\n"
+        assert machine.sql("SELECT group_concat(x) FROM t") == ["0,1,1"]
+
+
+SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
+                slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
+                              forked_processes_take_turns, computing_transaction_is_not_idle))
