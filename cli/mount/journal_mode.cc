@@ -39,6 +39,11 @@ int JournalMode::refuse(const std::string& why) {
   return kLostWrite;
 }
 
+int JournalMode::refuse_page_size() {
+  return refuse("the program writes no pages of " + std::to_string(page_size()) +
+                " bytes; the page size is fixed at the creation");
+}
+
 int JournalMode::begin_read() {
   const Replayer::Lock outcome = replayer_.begin_read();
   if (outcome != Replayer::Lock::kGranted) return outcome == Replayer::Lock::kBusy ? EAGAIN : kIoError;
@@ -126,8 +131,7 @@ int JournalMode::write(std::int64_t offset, base::ByteView bytes) {
         "PERSIST");
   if (bytes.size() == 1 && offset >= size()) return 0;  // SQLITE_FCNTL_CHUNK_SIZE without fallocate()
   if (bytes.size() != page_size() || offset % page_size() != 0 || offset / page_size() >= UINT32_MAX)
-    return refuse("a write is no page of " + std::to_string(page_size()) +
-                  " bytes; the page size is fixed at the creation");
+    return refuse_page_size();
   const auto page = static_cast<pages::PageNo>(offset / page_size() + 1);
   page_count_ = std::max(page_count_.value_or(base_count()), page);
   if (page == 1) return first_page_.assign(bytes.begin(), bytes.end()), 0;
@@ -159,10 +163,10 @@ int JournalMode::write_journal(std::int64_t offset, base::ByteView bytes) {
 int JournalMode::commit() {
   const pages::PageNo count = base::load_be32(&first_page_[kPageCountAt]);
   const pages::PageNo lock_byte = pages::lock_byte_page(page_size());
-  if (!base::text_of(first_page_).starts_with(kDatabaseMagic) || count == 0 ||
-      count - (count == lock_byte ? 1 : 0) > page_count_.value_or(0))
+  if (!base::text_of(first_page_).starts_with(kDatabaseMagic))
     return refuse(
         "the program writes no plain SQLite file. Turn its encryption off, and encrypt the node's disk instead");
+  if (count == 0 || count - (count == lock_byte ? 1 : 0) > page_count_.value_or(0)) return refuse_page_size();
   base::Bytes image(page_size());
   // SQLite does not write a new page that is free again.
   for (std::uint64_t page = std::max<pages::PageNo>(1, base_count()) + 1; page <= count; ++page)

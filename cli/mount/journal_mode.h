@@ -51,6 +51,7 @@ class JournalMode {
   int append_frame(pages::PageNo page, base::ByteView image, pages::PageNo size_after = 0);
   int commit();
   int refuse(const std::string& why);
+  int refuse_page_size();
 
   MountedDatabase& database_;
   Replayer& replayer_;

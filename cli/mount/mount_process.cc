@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
@@ -53,6 +54,10 @@ class MountProcess {
         start_child(settings_.has_lock ? Role::kExclusive : Role::kProgram, settings_.program, own_environment());
     if (!program) return ending_of(program.error());
     program_ = *program;
+    if (rlimit files{}; ::getrlimit(RLIMIT_NOFILE, &files) == 0) {  // as the program may do for its connections
+      files.rlim_cur = files.rlim_max;
+      ::setrlimit(RLIMIT_NOFILE, &files);
+    }
     // The shim looks for a plain file of a new database's name in the working directory.
     if (::chdir(point.c_str()) != 0) return base::make_error(base::Code::kIo, point + ": " + std::strerror(errno));
     HQL_ASSIGN(host, open_host());

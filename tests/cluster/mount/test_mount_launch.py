@@ -4,8 +4,7 @@ import signal
 
 from harness import PATIENCE, prepared, read_proc, scenes, wait_until
 from mount.mounted import MOUNT, descendant, machines, start_python
-from run.launching import HIQLITE, PYTHON, Machine, ask, finish, is_running, without_waits
-from run.test_supervised import AS_NOBODY, NOBODY, image
+from run.launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, ask, finish, image, is_running, without_waits
 from support.mount import need_mount
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs", "sql_lines.c")
@@ -118,7 +117,8 @@ def message_names_what_is_missing(workspace):
         missing = {hide_library: "package fuse3", "mount -t tmpfs dev /dev": "--device /dev/fuse", take_right: "right to mount"}
         for step, remedy in missing.items():
             for words in ["--", "./static"], ["--mount", "--", "true"]:
-                said = machine.call("unshare", "-Urm", "sh", "-ec", f'{step}; exec "$@"', "sh", HIQLITE, "run", "--db", "app.db", *words, code=1).stderr
+                without = "unshare", "-Urm", "sh", "-ec", f'{step}; exec "$@"', "sh"
+                said = machine.call(*without, HIQLITE, "run", "--db", "app.db", *words, code=1).stderr
                 assert [each for each in missing.values() if each in said] == [remedy], said
         assert os.listdir(machine.folder) == ["static"]
 

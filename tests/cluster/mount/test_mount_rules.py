@@ -142,6 +142,32 @@ def in_child(sql):
         assert machine.sql("PRAGMA integrity_check; SELECT count(*), sum(x) FROM t") == ["ok", "6|2"]
 
 
+def child_ends_with_the_connection(workspace):
+    """Its close must not take the connection from the parent, and its death must free its locks."""
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program = start_python(machine)
+        for mode in "wal", "delete":
+            assert ask(program, f"db = connect(); db.execute('PRAGMA journal_mode = {mode}'); {INSERT}") == "ok"
+            for last_act in "db.close()", "db.executescript('BEGIN;INSERT INTO t VALUES (9)')":
+                assert ask(program, f"os.fork() or ({last_act}, os._exit(0)); os.wait()") == "ok"
+                machine.sql("INSERT INTO t VALUES (1)")
+                assert ask(program, INSERT) == "ok"
+        assert machine.sql("SELECT count(*), sum(x) FROM t") == ["10|4"]
+
+
+def leaving_wal_mode_empties_the_cache(workspace):
+    """The creator of a database has seen small change counters, which the real one passes through."""
+    with machines(workspace, 1) as (_, (machine,)):
+        for schemas in range(4):
+            program = start_python(machine, db=f"{schemas}.db")
+            assert ask(program, f"db, other = connect('{schemas}.db'), connect('{schemas}.db')") == "ok"
+            assert ask(program, "db.execute('CREATE TABLE t AS SELECT 1 AS x')") == "ok"
+            assert ask(program, f"[db.execute(f'CREATE TABLE u{{n}}(x)') for n in range({schemas})]; one(db, 'SELECT x FROM t')") == "ok"
+            assert ask(program, "other.execute('UPDATE t SET x = 2'); db.execute('PRAGMA journal_mode = DELETE')") == "ok"
+            assert ask(program, "one(db, 'UPDATE t SET x = x + 10 RETURNING x')") == "12"
+
+
 def computing_transaction_is_not_idle(workspace):
     with machines(workspace, 1, "idle_transaction_timeout_ms = 2000\n") as (_, (machine,)):
         machine.sql("CREATE TABLE t(x)")
@@ -159,4 +185,5 @@ def computing_transaction_is_not_idle(workspace):
 
 SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                 slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
-                              forked_processes_take_turns, computing_transaction_is_not_idle))
+                              forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
+                              computing_transaction_is_not_idle))

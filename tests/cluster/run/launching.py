@@ -1,15 +1,19 @@
 """What the tests of `hiqlite run` share: a folder in which programs are launched."""
 import os
 import re
+import shutil
 import signal
 import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, PATIENCE, host_environment, read_proc, wait_until  # noqa: E402
+from skips import skip  # noqa: E402
 
 HIQLITE = os.path.abspath(BIN)
 PYTHON = "/usr/bin/python3"
+NOBODY = 65534
+AS_NOBODY = f"setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups"
 # Runs each line of its input on one connection, and prints the rows or the error.
 SQL_LOOP = """
 import sqlite3, sys
@@ -99,6 +103,20 @@ class Machine:
 
     def is_placeholder(self, name="app.db"):
         return os.path.exists(self.path(name)) and self.text(name).startswith("This file is a placeholder of hiqlite")
+
+
+def image(workspace):
+    """A machine whose `hiqlite` every user can run."""
+    if os.geteuid() != 0:
+        skip("only root can change to another user")
+    os.chmod(workspace.path, 0o755)
+    machine = Machine(workspace)
+    os.chmod(machine.folder, 0o755)
+    for name in "bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so", "lib/libhiqlite-preload.so":
+        os.makedirs(machine.path(os.path.dirname(name)), 0o755, exist_ok=True)
+        shutil.copy(os.path.join(os.path.dirname(HIQLITE), "..", name), machine.path(name))
+    machine.call("chmod", "-R", "a+rX", ".")
+    return machine
 
 
 def without_waits(said):

@@ -6,14 +6,12 @@ import socket
 import struct
 import subprocess
 
-from launching import HIQLITE, PYTHON, Machine, without_waits
+from launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, image, without_waits
 
 # isort: split
 from harness import PATIENCE, host_environment, read_plain, scenes
 from skips import skip
 
-NOBODY = 65534
-AS_NOBODY = f"setpriv --reuid={NOBODY} --regid={NOBODY} --clear-groups"
 SERVICE = """
 import ctypes, os, socket
 systemd = ctypes.CDLL("libsystemd.so.0")
@@ -40,20 +38,6 @@ def watchdog_and_socket_activation(workspace):
                                       timeout=PATIENCE)
                 assert done.stdout == "1 1 False True\n" and client.recv(9) == b"hello", done
             assert manager.recv(99) == b"WATCHDOG=1"  # and nothing from the node
-
-
-def image(workspace):
-    """A machine whose `hiqlite` every user can run."""
-    if os.geteuid() != 0:
-        skip("only root can change to another user")
-    os.chmod(workspace.path, 0o755)
-    machine = Machine(workspace)
-    os.chmod(machine.folder, 0o755)
-    for name in "bin/hiqlite", "lib/libhiqlite.so", "lib/libhiqlite-core.so", "lib/libhiqlite-preload.so":
-        os.makedirs(machine.path(os.path.dirname(name)), 0o755, exist_ok=True)
-        shutil.copy(os.path.join(os.path.dirname(HIQLITE), "..", name), machine.path(name))
-    machine.call("chmod", "-R", "a+rX", ".")
-    return machine
 
 
 def entry_point_changes_its_user(workspace):
