@@ -124,6 +124,12 @@ bool MountNamespace::covers(const std::string& path) const {
   return ::lstat(path.c_str(), &info) == 0 && info.st_dev == point_device_;
 }
 
+bool is_link_to_mount(const std::string& path) {
+  std::error_code no_link;
+  return std::filesystem::read_symlink(path, no_link).string().find(std::string("/.files/") + kLinkPrefix) !=
+         std::string::npos;
+}
+
 bool has_ambient_capabilities() {
   for (int capability = 0; capability <= CAP_LAST_CAP; ++capability)
     if (::prctl(PR_CAP_AMBIENT, PR_CAP_AMBIENT_IS_SET, capability, 0, 0) == 1) return true;

@@ -43,6 +43,7 @@ class MountNamespace {
   Descriptor device_;
 };
 
+bool is_link_to_mount(const std::string& path);
 // Such as those that systemd gives to a service. They end in a user namespace.
 bool has_ambient_capabilities();
 // For the programs that this thread starts: they do not inherit the right to mount.

@@ -65,6 +65,11 @@ std::string unserved_option(const Parsed& parsed, const std::vector<MappedPath>&
 std::string mount_obstacle() { return try_mount().obstacle; }
 
 base::Result<bool> chooses_mount(const Parsed& parsed, const std::vector<MappedPath>& paths) {
+  for (const MappedPath& mapped : paths)
+    if (mount::is_link_to_mount(mapped.path))
+      return base::make_error(
+          base::Code::kRefused,
+          mapped.given + " is on the mount of a launcher already; start the program without `hiqlite run`");
   const std::string program = executable_of(parsed.words[0]);
   const std::string unreached = why_unreached(program, ::getuid());
   if (unreached.empty() && !parsed.has("mount")) return false;

@@ -28,8 +28,9 @@ def options_work_with_a_static_program(workspace):
         assert ask(program, "INSERT INTO t VALUES ('first')") == "ok" and finish(program) == 0
         assert ask(standby, "SELECT group_concat(x) FROM t") == "ok imported,init,first"
         assert machine.is_placeholder() and machine.sql("SELECT count(*) FROM t") == ["3"]
-        for options, remedy in (["--db", "users/*.db"], "--db for each file"), (["--allow-reset"], "leave out"), (["--pipeline", "full"], "leave that"):
-            said = machine.run("./static", options=options, code=1).stderr
+        assert "on the mount of a launcher already" in machine.run(HIQLITE, "run", "--db", "app.db", "--", "true", options=MOUNT, code=1).stderr
+        for option, remedy in ("--db users/*.db", "--db for each file"), ("--allow-reset", "leave out"), ("--pipeline full", "leave that"):
+            said = machine.run("./static", options=option.split(), code=1).stderr
             assert "fully statically" in said and remedy in said, said
 
 

@@ -173,13 +173,14 @@ def computing_transaction_is_not_idle(workspace):
         machine.sql("CREATE TABLE t(x)")
         program, waiter = start_python(machine, *REPORTS), machine.start_sql()
         spin = "end = time.monotonic() + 5; any(time.monotonic() > end for _ in iter(int, 1))"
-        for work, outcome in (spin, "ok"), ("time.sleep(5)", "SQLITE_IOERR_WRITE"):
+        for work, outcome in (spin, "ok"), ("pass", "SQLITE_IOERR_WRITE"):
             assert ask(program, f"db = connect(); db.execute('BEGIN'); {INSERT}") == "ok"
             waiter.stdin.write("INSERT INTO t VALUES (1)\n")
             waiter.stdin.flush()
             assert ask(program, work) == "ok"
+            assert outcome == "ok" or waiter.stdout.readline() == "[]\n"
             assert ask(program, "db.execute('COMMIT')") == outcome
-            assert waiter.stdout.readline() == "[]\n"
+            assert outcome != "ok" or waiter.stdout.readline() == "[]\n"
         assert machine.sql("SELECT group_concat(x) FROM t") == ["0,1,1"]
 
 
