@@ -101,8 +101,12 @@ Replayer::Lock Replayer::begin_write(pid_t process) {
   is_writing_ = rc == SQLITE_OK;
   if (is_writing_) return Lock::kGranted;
   is_contended_ = true;
+  if (rc == SQLITE_BUSY_SNAPSHOT) {  // the queue moves, and the retry must join it
+    credit_ = std::max(credit_, vfs::kStall);
+    return Lock::kStale;
+  }
   waited_ += base::now() - began;
-  return refuse(rc == SQLITE_BUSY_SNAPSHOT ? Lock::kStale : Lock::kBusy);
+  return refuse(Lock::kBusy);
 }
 
 // SQLite asks again each millisecond.

@@ -146,7 +146,10 @@ int ConnectionLock::acquire(base::Micros patience) {
 std::optional<Tip> ConnectionLock::reserve() {
   if (is_single_threaded() && locals_->has_holder()) return std::nullopt;
   connection_.activity.enter(Phase::kWaits);
-  auto tip = ask({.reserves = true, .deadline = base::now() + kStall, .patience = kStall},
+  // A writer on the mount gets its turn only by a reservation. So its retry keeps its place, and waits while the queue moves.
+  const base::Micros since = connection_.replay != nullptr ? waits_since_ : 0;
+  const base::Micros deadline = since != 0 ? answer_deadline() : base::now() + kStall;
+  auto tip = ask({.reserves = true, .deadline = deadline, .patience = kStall, .since = since},
                  {[db = connection_.db.load()] { return is_interrupted(db); }});
   if (!tip) return std::nullopt;
   state_ = State::kReserved;
@@ -213,6 +216,7 @@ int ConnectionLock::lock_on_snapshot() {
   const base::Micros patience =
       has_read ? (locals_->has_holder() ? 0 : kUpgradePatience) : (locals_->has_explicit_holder() ? 0 : kPatience);
   connection_.activity.find_statement();
+  const base::Micros since = waits_since_ != 0 ? waits_since_ : base::now();
   if (const int rc = acquire(patience); rc != SQLITE_OK) {
     if (has_read) connection_.activity.enter(Phase::kReads);  // no busy handler asks again
     return rc;
@@ -222,6 +226,7 @@ int ConnectionLock::lock_on_snapshot() {
   const bool is_newest = (tip.layers.empty() || is_fully_pipelined(connection_)) && is_at(connection_, tip);
   tip.layers.clear();
   if (is_newest) return SQLITE_OK;
+  if (replay != nullptr) waits_since_ = since;
   drop_early();
   if (!has_read) connection_.activity.enter(Phase::kWaits);
   wait_.forget_refusal();
