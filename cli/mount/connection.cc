@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/os/posix_env.h"
 #include "vfs/wal_frame.h"
 
 namespace cli::mount {
@@ -116,7 +117,16 @@ int Connection::lock(File file, const FileLock& lock) {
   std::atomic<std::uint64_t>& owner = is_of_database ? database_owner_ : index_owner_;
   if ((is_of_database ? is_locked_ : replayer_.is_reading()) && owner != 0 && owner != lock.owner) return refusal;
   owner = lock.owner;
-  return is_of_database ? lock_database(lock) : wal_.lock(lock);
+  tick_at_ = 0;  // the call may wait for long
+  const int error = is_of_database ? lock_database(lock) : wal_.lock(lock);
+  tick_at_ = replayer_.early_lock_ends_at();
+  return error;
+}
+
+void Connection::tick() {
+  if (const base::Micros time = tick_at_; time == 0 || base::now() < time) return;
+  const base::MutexLock lock(mutex_);
+  if (base::now() >= replayer_.early_lock_ends_at()) replayer_.release_early_lock();
 }
 
 // In WAL mode SQLite never locks the database file again, so that lock stays for a child that goes on.

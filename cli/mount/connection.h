@@ -31,6 +31,9 @@ class Connection {
   int write(File file, std::int64_t offset, base::ByteView bytes);
   // EAGAIN: it is busy.
   int lock(File file, const FileLock& lock);
+  // When to call tick(), after a lock. 0: never.
+  [[nodiscard]] base::Micros tick_at() const { return tick_at_; }
+  void tick();
   // That process has closed the database file, or has ended. Only an owner waits for the connection.
   void end_locks_of(std::uint64_t owner);
 
@@ -54,6 +57,7 @@ class Connection {
   bool in_wal_mode_ GUARDED_BY(mutex_) = true;    // decided with that lock
   bool has_left_wal_ GUARDED_BY(mutex_) = false;  // by PRAGMA journal_mode
   bool has_journal_ GUARDED_BY(mutex_) = false;
+  std::atomic<base::Micros> tick_at_ = 0;
   // After a fork, parent and child have the same connection, and take turns. 0: nobody.
   std::atomic<std::uint64_t> database_owner_ = 0;
   std::atomic<std::uint64_t> index_owner_ = 0;

@@ -30,6 +30,7 @@ struct Server {
   Folders& folders;
   LostWrite on_lost_write;
   fuse_session* session = nullptr;
+  const std::unique_ptr<base::ThreadLane> timer = base::ThreadLane::start("hql-timer");
   std::atomic<int> idle_threads = 0;
   base::Mutex mutex = {};
   std::vector<std::unique_ptr<base::ThreadLane>> threads GUARDED_BY(mutex) = {};
@@ -241,8 +242,16 @@ void on_setlk(fuse_req_t request, fuse_ino_t inode, fuse_file_info* file, struct
                     : wanted->l_type == F_WRLCK ? Type::kExclusive
                                                 : Type::kUnlock;
   const FileLock lock{type, wanted->l_start, file->lock_owner, wanted->l_pid};
-  if (on_connection(request, inode, [&](Connection& connection, File kind) { return connection.lock(kind, lock); }))
-    libfuse()->reply_err(request, 0);
+  Server& server = server_of(request);
+  const auto take_lock = [&](Connection& connection, File kind) {
+    const int error = connection.lock(kind, lock);
+    if (const base::Micros time = connection.tick_at(); time != 0)
+      server.timer->post_at(time, [&server, inode] {
+        if (const auto found = server.folders.find(folder_of(inode))) found->tick();
+      });
+    return error;
+  };
+  if (on_connection(request, inode, take_lock)) libfuse()->reply_err(request, 0);
 }
 
 fuse_lowlevel_ops operations() {

@@ -79,12 +79,19 @@ Replayer::Lock Replayer::begin_read() {
   waited_ = base::now() - began;
   is_reading_ = rc == SQLITE_OK;
   read_was_refused_ = is_busy_code(rc);
+  if (is_reading_ && replay_.expects_write) early_lock_ends_at_ = base::now() + vfs::kReservationMax;
   // No statement was prepared on a local connection, so that may go on with a restored database.
   if (!is_reading_ && reads_ == MountedDatabase::Reads::kLocal) db_.reset();
   return is_reading_ ? Lock::kGranted : refuse(read_was_refused_ ? Lock::kBusy : Lock::kBroken);
 }
 
+void Replayer::release_early_lock() {
+  if (std::exchange(early_lock_ends_at_, 0) != 0)
+    main_->pMethods->xFileControl(main_, vfs::Replay::kReleaseEarlyLock, nullptr);
+}
+
 void Replayer::end_read() {
+  early_lock_ends_at_ = 0;
   end_write();
   if (!std::exchange(is_reading_, false)) return;
   lock_index(kShimRead, SQLITE_SHM_UNLOCK | SQLITE_SHM_SHARED);
@@ -96,6 +103,7 @@ Replayer::Lock Replayer::begin_write(pid_t process) {
   if (!is_reading_ || is_writing_) return Lock::kBusy;
   const base::Micros began = base::now();
   asked_to_write_ = true;
+  early_lock_ends_at_ = 0;
   replay_.process = process;
   const int rc = lock_index(kShimWrite, SQLITE_SHM_LOCK | SQLITE_SHM_EXCLUSIVE);
   is_writing_ = rc == SQLITE_OK;

@@ -42,6 +42,9 @@ class Replayer {
   void end_write();
   // False: it is busy, and there is no snapshot.
   bool begin_read_and_write(pid_t process);
+  // After contention a snapshot begins with the write lock. The program may only read, so call release_early_lock() at this time. 0: no need.
+  [[nodiscard]] base::Micros early_lock_ends_at() const { return early_lock_ends_at_; }
+  void release_early_lock();
   [[nodiscard]] bool is_reading() const { return is_reading_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
   // Valid while there is a snapshot.
@@ -72,6 +75,8 @@ class Replayer {
   bool is_writing_ = false;
   bool asked_to_write_ = false;  // on this snapshot
   bool is_contended_ = false;    // a write lock was refused, and each snapshot since has asked for one
+
+  base::Micros early_lock_ends_at_ = 0;
 
   // A busy timeout counts only its own sleeps, so each wait in here makes it longer. Failed attempts spend a credit, which grows
   // back with time. An attempt without credit does not wait.

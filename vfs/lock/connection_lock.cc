@@ -146,10 +146,7 @@ int ConnectionLock::acquire(base::Micros patience) {
 std::optional<Tip> ConnectionLock::reserve() {
   if (is_single_threaded() && locals_->has_holder()) return std::nullopt;
   connection_.activity.enter(Phase::kWaits);
-  // A writer on the mount gets its turn only by a reservation. So its retry keeps its place, and waits while the queue moves.
-  const base::Micros since = connection_.replay != nullptr ? waits_since_ : 0;
-  const base::Micros deadline = since != 0 ? answer_deadline() : base::now() + kStall;
-  auto tip = ask({.reserves = true, .deadline = deadline, .patience = kStall, .since = since},
+  auto tip = ask({.reserves = true, .deadline = base::now() + kStall, .patience = kStall},
                  {[db = connection_.db.load()] { return is_interrupted(db); }});
   if (!tip) return std::nullopt;
   state_ = State::kReserved;
@@ -168,8 +165,9 @@ std::optional<Tip> ConnectionLock::before_read() {
   }
   std::optional<Tip> tip;
   if (connection_.replay != nullptr) {
-    if (connection_.replay->expects_write) tip = reserve();
-    activity.enter(Phase::kReads);
+    if (connection_.replay->expects_write) early_refusal_ = acquire(locals_->has_holder() ? kStall : kUpgradePatience);
+    if (is_early()) tip = std::move(connection_.tip);
+    if (!tip) activity.enter(Phase::kReads);
     return tip;
   }
   const bool is_explicit = sqlite3_get_autocommit(db) == 0;

@@ -45,6 +45,11 @@ class ConnectionLock {
   void after_read();
   // The guess was wrong, or the state that came with the lock is not to be had. Idempotent.
   void drop_early();
+  // The same, and a later write does not hear that before_read() was refused.
+  void forget_early() {
+    drop_early();
+    early_refusal_ = SQLITE_OK;
+  }
   // SQLite asks for its write lock. Returns a SQLite code.
   int lock();
   // SQLite has released its write lock.

@@ -16,9 +16,11 @@ class ShimConnection;
 // The argument of a file control, because the command line has its own copy of this code. It must outlive the connection.
 struct Replay {
   static constexpr int kOperation = 0x48530001;  // changes with this struct
+  static constexpr int kReleaseEarlyLock =
+      0x48540000;  // that of `expects_write`, unless the write has begun. No argument
 
   // Set by the mount, before a lock.
-  bool expects_write = false;  // the snapshot begins with a reservation
+  bool expects_write = false;  // the snapshot begins with the write lock, if that is to be had
   bool may_wait = false;       // the write lock waits for a holder in another process
   pid_t process = 0;           // whose processor time counts as the transaction's work
 

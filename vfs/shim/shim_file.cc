@@ -166,6 +166,9 @@ int x_file_control(sqlite3_file* file, int operation, void* argument) noexcept {
       case Replay::kOperation:
         of(file).replay = static_cast<Replay*>(argument);
         return SQLITE_OK;
+      case Replay::kReleaseEarlyLock:
+        of(file).lock.forget_early();
+        return SQLITE_OK;
       case ActivityControl::kNeverIdle:
         of(file).activity.work().set_kind(WorkMeter::Kind::kOwnCode);
         return SQLITE_OK;

@@ -73,7 +73,7 @@ int read_guarded(ShimConnection& connection, pages::PageNo page, base::MutableBy
 
 // A statement is about to read a page other than page 1.
 int before_page(ShimConnection& connection) {
-  connection.lock.drop_early();  // SQLite would have asked for its lock by now
+  if (connection.replay == nullptr) connection.lock.drop_early();  // SQLite would have asked for its lock by now
   connection.activity.note_page_read();
   if (!connection.activity.is_cancelled()) return SQLITE_OK;
   // An error would end that transaction early, or leave half of a statement in it. Its commit fails instead.
@@ -142,7 +142,8 @@ bool is_fully_pipelined(const ShimConnection& connection) {
 void admit_to_layers(ShimConnection& connection) {
   Snapshot& snapshot = connection.view;
   if (snapshot.layers.empty()) return;
-  if (connection.lock.is_early() && connection.classifier.is_self_contained(connection)) {
+  if (connection.lock.is_early() && connection.replay == nullptr &&
+      connection.classifier.is_self_contained(connection)) {
     snapshot.admitted = Admitted::kStatement;
   } else if (is_fully_pipelined(connection)) {
     snapshot.admitted = Admitted::kTransactions;

@@ -2,6 +2,7 @@
 import contextlib
 
 from harness import STEADY, Cluster, read_proc
+from harness.links import Links
 from run.launching import PYTHON, Machine
 
 MOUNT = ["--mount"]
@@ -44,8 +45,10 @@ def descendant(pid, name):
 
 
 @contextlib.contextmanager
-def machines(workspace, count, settings=""):
-    cluster = Cluster(workspace, count, STEADY + settings).start()
-    cluster.wait_healthy()
+def machines(workspace, count, settings="", delay_s=0):
+    cluster = Cluster(workspace, count, STEADY + settings)
     with contextlib.ExitStack() as stack:
+        if delay_s:
+            stack.enter_context(contextlib.closing(Links(cluster, delay_s)))
+        cluster.start().wait_healthy()
         yield cluster, [stack.enter_context(Machine(workspace, f"machine{at}", server)) for at, server in enumerate(cluster.servers)]

@@ -4,7 +4,7 @@ import signal
 
 from harness import PATIENCE, prepared, scenes, wait_until
 from mount.mounted import descendant, machines, start_python
-from run.launching import ask, finish
+from run.launching import PYTHON, ask, finish
 from support.mount import need_mount
 
 REPORTS = ("--lost-write", "error")
@@ -168,6 +168,41 @@ def leaving_wal_mode_empties_the_cache(workspace):
             assert ask(program, "one(db, 'UPDATE t SET x = x + 10 RETURNING x')") == "12"
 
 
+def writer_gets_its_turn(workspace):
+    """Preloaded writers keep the queue full, and each commit outlasts a reservation."""
+    hammer = """
+import sqlite3
+db = sqlite3.connect("app.db", isolation_level=None, timeout=600)
+print(flush=True)
+for _ in range(25):
+    db.executescript("BEGIN IMMEDIATE; INSERT INTO t VALUES (1); COMMIT")
+"""
+    with machines(workspace, 3, delay_s=0.04) as (_, every):
+        every[0].sql("CREATE TABLE t(x)")
+        others = [machine.start(PYTHON, "-c", hammer) for machine in every + every]
+        assert [other.stdout.readline() for other in others] == ["\n"] * 6
+        program = start_python(every[0])
+        assert ask(program, "db = connect(timeout=600)") == "ok"
+        before = int(ask(program, "one(db, 'SELECT count(*) FROM t')"))
+        assert [ask(program, INSERT) for _ in range(4)] == ["ok"] * 4
+        passed = int(ask(program, "one(db, 'SELECT max(rowid) FROM t WHERE x = 0')")) - before
+        assert passed <= 4 * 5 * len(others), passed
+
+
+def reader_after_contention_holds_up_no_writer(workspace):
+    with machines(workspace, 1, "idle_transaction_timeout_ms = 0\n") as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program, other = start_python(machine), machine.start_sql()
+        for mode in "wal", "delete":
+            assert ask(program, f"db = connect(); db.execute('PRAGMA journal_mode = {mode}'); db.execute('BEGIN')") == "ok"
+            count = int(ask(program, "one(db, 'SELECT count(*) FROM t')"))
+            assert ask(other, "INSERT INTO t VALUES (1)") == "[]"
+            assert ask(program, INSERT) == ("SQLITE_BUSY_SNAPSHOT" if mode == "wal" else "SQLITE_BUSY")
+            assert ask(program, "db.execute('ROLLBACK'); db.execute('BEGIN'); one(db, 'SELECT count(*) FROM t')") == "ok"
+            assert ask(other, "INSERT INTO t VALUES (1)") == "[]"
+            assert ask(program, "one(db, 'SELECT count(*) FROM t'), db.close()") == f"({count + 1}, None)"
+
+
 def computing_transaction_is_not_idle(workspace):
     with machines(workspace, 1, "idle_transaction_timeout_ms = 2000\n") as (_, (machine,)):
         machine.sql("CREATE TABLE t(x)")
@@ -187,4 +222,4 @@ def computing_transaction_is_not_idle(workspace):
 SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                 slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
-                              computing_transaction_is_not_idle))
+                              writer_gets_its_turn, reader_after_contention_holds_up_no_writer, computing_transaction_is_not_idle))
