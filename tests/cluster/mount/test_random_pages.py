@@ -241,7 +241,7 @@ class Run:
 
 
 def words_of(sqlite):
-    if sqlite == "apsw":  # its SQLite writes the page of a frame before the header
+    if sqlite == "apsw":  # it has SQLITE_ENABLE_SETLK_TIMEOUT, and so takes the write lock before the read lock
         return [os.path.join(pip_packages("apsw"), "bin", "python"), PROGRAM, "apsw"]
     return [*([] if sqlite == "system" else ["env", f"LD_LIBRARY_PATH={library(sqlite)}"]), PYTHON, PROGRAM, "sqlite3"]
 
