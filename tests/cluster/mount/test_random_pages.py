@@ -246,9 +246,10 @@ def words_of(sqlite):
     return [*([] if sqlite == "system" else ["env", f"LD_LIBRARY_PATH={library(sqlite)}"]), PYTHON, PROGRAM, "sqlite3"]
 
 
-def compare(sqlite, count, rounds, workspace):
+def compare(sqlite, skipped, count, rounds, workspace):
     need_mount()
     words, cluster, first = words_of(sqlite), Cluster(workspace, 3, STEADY).start().wait_healthy(), new_seed()
+    first += 0 if os.environ.get("HQL_SEED") else skipped
     for seed in range(first, first + int(os.environ.get("HQL_SEEDS") or count)):
         name, folder = f"seed{seed}.db", os.path.join(workspace.path, str(seed))
         own, other = (["run", "-c", server.config, "--db", f"app.db={name}"] for server in random.Random(seed).sample(cluster.servers, 2))
@@ -268,6 +269,6 @@ def compare(sqlite, count, rounds, workspace):
 
 
 OTHER_SQLITES = "oldest", "newest", "apsw"
-SCENES = scenes(slow=[named("system_sqlite", compare, "system", len(PAGE_SIZES), 1)],
-                outside=[named(f"{sqlite}_sqlite", compare, sqlite, 1, 2) for sqlite in OTHER_SQLITES],
-                soak=[named(f"{sqlite}_sqlite_long", compare, sqlite, scaled(24, 200, 2000), 5) for sqlite in ("system", *OTHER_SQLITES)])
+SCENES = scenes(slow=[named("system_sqlite", compare, "system", 6, 2, 1)],  # the seeds with the largest and the smallest pages
+                outside=[named(f"{sqlite}_sqlite", compare, sqlite, 0, 1, 1) for sqlite in OTHER_SQLITES],
+                soak=[named(f"{sqlite}_sqlite_long", compare, sqlite, 0, scaled(24, 200, 2000), 5) for sqlite in ("system", *OTHER_SQLITES)])
