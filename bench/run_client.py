@@ -1,4 +1,4 @@
-"""The Python program of run.py, reads.py and failover.py. Client in latency_load.py starts and calls it.
+"""The Python program of run.py, reads.py, failover.py and mount/costs.py. Client in latency_load.py starts and calls it.
 
     run_client.py DATABASE [EXTENSION CONFIG]
 
@@ -91,6 +91,20 @@ class Program:
 
     def median_us(self, statement: str, seconds: float) -> float:
         return statistics.median(self.times_ms(statement, 1, seconds)) * 1000
+
+    def run_often(self, statement: str, count: int) -> None:
+        for _ in range(count):
+            self.connection.execute(statement, random.randint(1, KEYS))
+
+    def open_often(self, statement: str, count: int) -> None:
+        """Runs the statement on a new connection each time."""
+        for _ in range(count):
+            connection = Connection(self.database)
+            connection.execute(statement, random.randint(1, KEYS))
+            connection.db.close()
+
+    def pragma(self, text: str) -> Any:
+        return self.connection.db.execute(f"PRAGMA {text}").fetchone()[0]
 
     def start(self, statement: str, threads: int, per_second: float) -> float:
         """Repeats the statement until stop(), at this total rate if it can. Returns the moment of the start."""
