@@ -1,4 +1,5 @@
 """PocketBase on three machines, with the commands of docs/guides/run-pocketbase.md. A note is a record, made through the API."""
+import glob
 import json
 import os
 import re
@@ -49,7 +50,8 @@ class PocketBase(Application):
                  "0.0.0.0:8090": f"127.0.0.1:{copy.port}"}
         launcher, dashes, program = line.partition(" -- pocketbase ")
         words = [*shlex.split(launcher), *(["--", self.program] if dashes else []), *shlex.split(program)]
-        return [whole.get(word, word.replace("/var/lib/pocketbase", copy.folder)) for word in words]
+        words = [whole.get(word, word.replace("/var/lib/pocketbase", copy.folder)) for word in words]
+        return [each for word in words for each in (glob.glob(word) if word.endswith("*") else [word])]
 
     def headers(self):
         return {"Authorization": self.token}
