@@ -170,9 +170,9 @@ def measure_statements(stack: contextlib.ExitStack, folder: Path, options: argpa
     pages_before = plain.call("pragma", "page_count")
     execute(path, *SCAN_TABLE)
     pages = plain.call("pragma", "page_count") - pages_before
-    for statement in SCAN_TABLE:
-        nodes.ask(node, "exec", statement)
     preloaded, (mounted, mount) = nodes.client(stack, node), mounted_client(stack, nodes, node)
+    if not preloaded.call("script", ";".join(SCAN_TABLE)):
+        raise Failed("the database was locked, so the table of the scan is missing")
     many, lines = 10 * options.requests, []
     for title, mode, method, statement, count, units in (
             ("cached read", "wal", "run_often", READ, many, many),

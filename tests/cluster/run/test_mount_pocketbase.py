@@ -225,7 +225,7 @@ def failovers(workspace):
     need_mount()
     seed, count = new_seed(), int(os.environ.get("HQL_FAILOVERS", "100"))
     print(f"HQL_SEED={seed}", flush=True)
-    dice, gaps = random.Random(seed), collections.defaultdict(list)
+    dice, gaps, ended = random.Random(seed), collections.defaultdict(list), []
     with Recipe(workspace) as recipe:
         recipe.run(recipe.copies[0], "superuser upsert")
         recipe.start_units()
@@ -243,7 +243,10 @@ def failovers(workspace):
                     recipe.start_units(leader)
                     make_leader(recipe, leader)
                     writers.wait_for_writes(dice.randint(10, 40), active)
-                assert is_running(pid) and recipe.wait_for_active() is active, "PocketBase was ended on a machine that survived"
+                if not is_running(pid):  # the test fails, after it has checked the data too
+                    ended.append(number)
+                    print(f"PocketBase was ended on node {active.node.node_id}, at a load of {os.getloadavg()[0]:.0f}:\n{active.node.tail(12)}")
+                active = recipe.wait_for_active()
 
                 lost, role, began = active, active.node.status()["role"], time.monotonic()
                 recipe.crash(lost)
@@ -265,6 +268,7 @@ def failovers(workspace):
     assert not (missing := set(writers.acknowledged) - set(notes)), f"acknowledged and lost: {sorted(missing)}"
     assert len(set(notes)) == len(notes), "a note was written twice"
     assert not (unknown := set(notes) - set(writers.acknowledged) - set(writers.failed)), f"never sent: {sorted(unknown)}"
+    assert not ended, f"PocketBase was ended on a machine that survived, before the failovers {ended}"
 
 
 SCENES = scenes(new_installation, adopt_and_leave, backup_and_restore, failovers, soak=True)
