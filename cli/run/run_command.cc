@@ -9,12 +9,12 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/quoting.h"
+#include "cli/check/check.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "cli/join/join_by_token.h"
 #include "cli/mount/mounting.h"
 #include "cli/run/adoption.h"
-#include "cli/run/check.h"
 #include "cli/run/database_listing.h"
 #include "cli/run/pending_imports.h"
 #include "cli/run/preloading.h"

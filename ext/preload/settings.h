@@ -24,6 +24,11 @@ enum NoteField {
   kNoteFields,
 };
 #define NOTE_SIZE_MAX 12288
+// The one problem that the mount has too.
+#define NOTE_WITHOUT_LOCKS "it opens a file with immutable=1 or nolock=1, which is refused; turn that off"
+
+// Under --check, a SQLite that has used its stand-in opens files with this flag. It has no effect on a regular file, and /proc shows it.
+#define CHECK_OPEN_FLAG O_ASYNC
 
 #ifndef __cplusplus
 // Takes over the settings, early: php-fpm and others clear their environment. False: there are none, or this process is `hiqlite` itself.

@@ -199,9 +199,12 @@ static int wants_extension(const struct Copy* copy, int is_mapped) {
   return is_mapped || !has_mappings() || copy->has_symbols || exports_names(copy);
 }
 
+static int open_for_check(const char* path, int flags, int mode) { return open(path, flags | CHECK_OPEN_FLAG, mode); }
+
 // SQLite calls it first, for every database that has a file.
 static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* out) {
   struct Copy* const copy = copy_of(self);
+  if (is_check()) copy->lower.xSetSystemCall(&copy->lower, "open", (sqlite3_syscall_ptr)open_for_check);
   const char* const path = (copy->lower.xFullPathname(&copy->lower, name, size, out) & 0xff) == SQLITE_OK ? out : name;
   const int is_mapped = may_be_mapped(path) || may_be_mapped(name);
   if (!atomic_load(&copy->tried) && !is_loading && wants_extension(copy, is_mapped)) load_once(copy);
@@ -228,8 +231,7 @@ static int x_open(sqlite3_vfs* self, const char* name, sqlite3_file* file, int f
   const int writes_database = (flags & SQLITE_OPEN_MAIN_DB) != 0 && (flags & SQLITE_OPEN_READWRITE) != 0;
   if (is_check() && (flags & SQLITE_OPEN_MAIN_DB) != 0 && name != NULL && (may_be_mapped(name) || !has_mappings()) &&
       (is_on(uri_parameter(name, "immutable")) || is_on(uri_parameter(name, "nolock"))))
-    tell_launcher(copy_of(self)->library, 0,
-                  "it opens a file with immutable=1 or nolock=1, which is refused; turn that off", name);
+    tell_launcher(copy_of(self)->library, 0, NOTE_WITHOUT_LOCKS, name);
   if (writes_database && name != NULL && target == &copy_of(self)->lower)
     warn_of_plain_file(name);  // else the extension does
   return target->xOpen(target, name, file, flags, out_flags);

@@ -37,8 +37,8 @@ STATIC = ["-l:libsqlite3.a", "-lm"]
 VERSION = sqlite3.sqlite_version
 
 
-def with_sources(workspace):
-    machine = Machine(workspace)
+def with_sources(workspace, folder="machine"):
+    machine = Machine(workspace, folder)
     for name, text in ("writer.c", WRITER), ("main.c", MAIN), ("loader.c", LOADER):
         machine.write(name, text)
     return machine
@@ -142,8 +142,9 @@ def programs_out_of_reach(workspace):
         machine.write("script", "#!/usr/bin/env ./fully\n")
         os.chmod(machine.path("script"), 0o755)
         for program, reason in ("./fully", "fully statically"), ("./script", "fully statically"), ("./alpine", "glibc"):
-            assert reason in machine.run(program, code=1).stderr
-            assert reason in machine.hiqlite("run", "--check", "--", program, code=1).stderr
+            # The mount serves no pattern.
+            assert reason in machine.run(program, db="data/", code=1).stderr
+            assert reason in machine.hiqlite("run", "--check", "--db", "data/", "--", program, code=1).stderr
         assert not os.path.exists(machine.path("app.db"))
         # Behind a shell only the path shows it.
         for options in [], ["--import"]:
@@ -176,7 +177,7 @@ def check_changes_nothing(workspace):
 
 
 def check_of_a_server(workspace):
-    """It ends by a signal. Its static child is seen only while that runs."""
+    """It ends by a signal. A script has started its static program."""
     with with_sources(workspace) as machine:
         machine.write("main.c", MAIN.replace("return write_row();", "write_row(); extern int pause(void); return pause();"))
         build(machine, "fully", "-static", *STATIC)

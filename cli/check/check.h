@@ -9,6 +9,7 @@
 namespace cli {
 
 // Returns the exit code: 0 if the launcher can replicate `paths`; without paths, every database that the program has opened.
+// It chooses between preloading and the mount as the real run does.
 int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths,
                   const std::vector<vfs::Mapping>& mappings);
 
