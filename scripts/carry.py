@@ -10,7 +10,6 @@ A process has only one library of each name. So a copy gets a name of its own (l
 """
 import re
 import shutil
-import struct
 import subprocess
 import sys
 from pathlib import Path
@@ -27,23 +26,6 @@ SPARE = {"libssl.so.3", "libcrypto.so.3", "libsodium.so.23"}
 def patchelf(*words):
     """What it prints."""
     return subprocess.run(["patchelf", *words], stdout=subprocess.PIPE, text=True, check=True).stdout
-
-
-def find_note(file):
-    """The address of the note of ext/loader/single_copy.cc and its place in the file, or None."""
-    sections = subprocess.run(["readelf", "-SW", file], stdout=subprocess.PIPE, text=True, check=True).stdout
-    found = re.search(r"\.note\.hiqlite +NOTE +(\w+) (\w+)", sections)
-    return found and (int(found[1], 16), int(found[2], 16))
-
-
-def mend_note(file, former_address):
-    """The note holds the distance from itself to a variable, and patchelf moves notes."""
-    address, place = find_note(file)
-    place += 20  # behind the header and the owner's name
-    data = bytearray(file.read_bytes())
-    [distance] = struct.unpack_from("<i", data, place)
-    struct.pack_into("<i", data, place, distance + former_address - address)
-    file.write_bytes(data)
 
 
 def copy_library(system, triplet, name, copy):
@@ -68,7 +50,6 @@ def copy_libraries(folder, system, triplet):
     patchelf("--remove-rpath", preload)  # it would count for the dlopen() calls of a program
     while waiting:
         file = waiting.pop()
-        note = find_note(file)
         needed = [name for name in patchelf("--print-needed", file).split() if not EVERYWHERE.fullmatch(name)]
         for name in needed:
             parts.add(PART_OF.get(name) or sys.exit(f"{file.name} needs {name}: add it to scripts/parts.py"))
@@ -82,8 +63,6 @@ def copy_libraries(folder, system, triplet):
                 patchelf("--replace-needed", name, copy.name, file)
         if needed:
             patchelf("--set-rpath", f"/usr/lib/{triplet}:/usr/lib64:$ORIGIN/../lib", file)
-        if note:
-            mend_note(file, note[0])
     return parts
 
 

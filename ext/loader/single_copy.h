@@ -1,8 +1,8 @@
 // Allows only one copy of the core in a process. Two copies would lock each
 // other out of the same files, and each would believe that it owns them.
 //
-// The token is an ELF note in the core's own file image. Every other copy finds it with dl_iterate_phdr, whatever its
-// file is called and however it was loaded (RTLD_LOCAL, DEEPBIND, linked into a program). An environment variable or a
+// An ELF note in the core's own file image leads to a token. Every other copy finds it with dl_iterate_phdr, whatever
+// its file is called and however it was loaded (RTLD_LOCAL, DEEPBIND). An environment variable or a
 // file could outlive the process, survive exec, or be inherited; this cannot.
 // Called by ext/loader/entry.cc only.
 #pragma once
