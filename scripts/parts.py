@@ -9,6 +9,8 @@ import subprocess
 import sys
 from pathlib import Path
 
+import self_contained
+
 # Debian's package, conda-forge's (None: the portable build takes Debian's too), the licence, and the shared libraries. A part without any is inside
 # our files. The others are needed beside them, and the packages of the languages carry them.
 Part = collections.namedtuple("Part", "debian conda licence files")
@@ -44,8 +46,16 @@ def of_conda(part, folder):
     return component(part, part.conda, record["version"], purl)
 
 
+def of_folder(package, version):
+    """What only the self-contained folder carries, such as glibc, libfuse3 and libcurl. Its licenses/ has their terms."""
+    return {"type": "library", "name": package, "version": version, "scope": "optional", "purl": f"pkg:deb/debian/{package}@{version}",
+            "properties": [{"name": "linked", "value": "self-contained folder"}]}
+
+
 def main(version, folder=None):
     components = [of_debian(part) for part in PARTS] + [of_conda(part, folder) for part in PARTS if folder and part.conda]
+    carried = self_contained.packages_of(self_contained.system_libraries())
+    components += [of_folder(package.name, package.version) for package in carried if all(package.name != part.debian for part in PARTS)]
     json.dump({"bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
                "metadata": {"component": {"type": "library", "name": "libhiqlite", "version": version}},
                "components": components}, sys.stdout, indent=1)

@@ -7,7 +7,7 @@ COPY build/packages/*.deb build/packages/libhiqlite-*-glibc*64.tar.gz /tmp/
 RUN groupadd --system --gid 999 hiqlite \
  && useradd --system --uid 999 --gid 999 --home-dir /var/lib/hiqlite --shell /usr/sbin/nologin hiqlite \
  && apt-get update \
- && apt-get install -y --no-install-recommends /tmp/*_"$(dpkg --print-architecture)".deb sqlite3 libcurl4 ca-certificates \
+ && apt-get install -y --no-install-recommends /tmp/*_"$(dpkg --print-architecture)".deb sqlite3 libcurl4 libfuse3-3 ca-certificates \
  && set -- /tmp/libhiqlite-"$(dpkg-query -W -f '${Version}' hiqlite)"-glibc*-"$(uname -m)".tar.gz \
  && if [ -e "$1" ]; then mkdir /opt/hiqlite && tar -xzf "$1" -C /opt/hiqlite --strip-components=1; fi \
  && rm -rf /var/lib/apt/lists/* /tmp/*.deb /tmp/*.tar.gz \

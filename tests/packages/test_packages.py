@@ -2,6 +2,7 @@
 """
 import glob
 import os
+import shlex
 import shutil
 import subprocess
 import sys
@@ -13,7 +14,8 @@ from installing import (BUILD, PACKAGES, ROOT, built, check_command, check_symbo
                         program_of, replicated_run, run, in_folders, skip, twice, write)
 
 # isort: split
-from harness import prepared, scenes
+from harness import STEADY, Cluster, prepared, read_plain, scenes, wait_until
+from harness.steady_writer import ask
 from product_environment import product_environment
 
 pytestmark = pytest.mark.xdist_group("packages")  # they share build/stage
@@ -48,20 +50,76 @@ def deb(folder):
     assert not os.path.exists(folder + "/usr/etc")
 
 
-def arm64(folder):
+def unpack_arm64(folder):
+    """Returns the root of its libraries, and the command that runs a program for arm64."""
     emulator = need("qemu-aarch64-static")
     for name in os.listdir(PACKAGES):
         if name.endswith("_arm64.deb"):
             run(["dpkg-deb", "-x", os.path.join(PACKAGES, name), "."], folder)
     system = os.path.join(ROOT, "build", "arm64-root")
     library = os.path.join(folder, "usr", "lib", "aarch64-linux-gnu")
-    emulated = [emulator, "-L", system, "-E", f"LD_LIBRARY_PATH={library}"]
+    return system, [emulator, "-L", system, "-E", f"LD_LIBRARY_PATH={library}"]
+
+
+def arm64(folder):
+    system, emulated = unpack_arm64(folder)
     script = ".load libhiqlite\nSELECT hql_start('{}');\n.open file:app.db?vfs=hiqlite\nCREATE TABLE t(a);\n"
     script += "INSERT INTO t VALUES (7);\nSELECT a FROM t;\n"
     shell = subprocess.run([*emulated, os.path.join(system, "usr", "bin", "sqlite3")], input=script, cwd=folder, capture_output=True, text=True,
                            check=False)
     assert shell.stdout == "1\n7\n" and not shell.stderr, shell
     assert run([*emulated, os.path.join(folder, "usr", "bin", "hiqlite"), "version"], folder).startswith("hiqlite ")
+
+
+def arm64_in_cluster(workspace):
+    """Beside two nodes of this machine, the emulated node follows, wins an election, is killed as the leader, and follows again."""
+    _, emulated = unpack_arm64(workspace.path)
+    cluster = Cluster(workspace, 3, STEADY)
+    arm, *natives = cluster.servers
+    arm.program = write(workspace.path, "emulated", f'#!/bin/sh\nexec {shlex.join([*emulated, workspace.path + "/usr/bin/hiqlite"])} "$@"\n')
+    os.chmod(arm.program, 0o755)
+    cluster.start().wait_healthy()
+    assert "qemu-aarch64" in os.readlink(f"/proc/{arm.process.pid}/exe")
+    arm.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, fraction, filling)")
+    acknowledged = []
+
+    def write_through_each_node():
+        for server in 5 * [server for server in cluster.servers if server.alive()]:
+            row = len(acknowledged)
+            server.execute(f"INSERT INTO t VALUES ({row}, {row} + 0.5, randomblob(20000))")
+            acknowledged.append(f"{row}|{row}.5|20000")
+
+    def make_leader(server):
+        if cluster.leader() is not server:
+            ask(natives[0], f"SELECT hql_transfer_leader({server.node_id})")
+        wait_until(lambda: cluster.leader() is server, f"node {server.node_id} to lead")
+
+    make_leader(natives[0])
+    write_through_each_node()
+    # The other survivor misses rows, so only the emulated node can win.
+    natives[1].kill()
+    write_through_each_node()
+    natives[0].kill()
+    natives[1].start()
+    assert cluster.leader() is arm
+    write_through_each_node()
+    natives[0].start()
+    cluster.wait_healthy()
+    make_leader(arm)
+    write_through_each_node()
+    arm.kill()
+    assert cluster.leader() in natives
+    write_through_each_node()
+    arm.start()
+    cluster.wait_healthy()
+    assert arm.status()["role"] == "follower"
+    write_through_each_node()
+    cluster.wait_equal()
+    for server in cluster.servers:
+        assert read_plain(server.file(), "SELECT id, fraction, length(filling) FROM t ORDER BY id") == acknowledged, server.node_id
+        assert read_plain(server.file(), "PRAGMA integrity_check") == ["ok"], server.node_id
+    cluster.stop()
+    natives[0].run("verify", "--data-dir", arm.data_dir)
 
 
 def python(folder):
@@ -218,4 +276,5 @@ def with_packages(scene, *words):
 
 
 SCENES = scenes(outside=in_folders(*map(with_packages, (deb, python, npm, gem)), with_packages(tar, "tar", "symbols")),
-                soak=in_folders(go, rust, with_packages(arm64, "--arm64", "deb"), with_packages(bare, "deb", "python", "npm", "gem")))
+                soak=(*in_folders(go, rust, with_packages(arm64, "--arm64", "deb"), with_packages(bare, "deb", "python", "npm", "gem")),
+                      with_packages(arm64_in_cluster, "--arm64", "deb")))
