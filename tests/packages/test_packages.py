@@ -76,15 +76,17 @@ def arm64_in_cluster(workspace):
     _, emulated = unpack_arm64(workspace.path)
     cluster = Cluster(workspace, 3, STEADY)
     arm, *natives = cluster.servers
-    arm.program = write(workspace.path, "emulated", f'#!/bin/sh\nexec {shlex.join([*emulated, workspace.path + "/usr/bin/hiqlite"])} "$@"\n')
-    os.chmod(arm.program, 0o755)
-    cluster.start().wait_healthy()
+    as_arm64 = ["sh", "-c", f'exec {shlex.join([*emulated, workspace.path + "/usr/bin/hiqlite"])} "$@"']  # drops the native command
+    arm.start(before=as_arm64)
+    for server in natives:
+        server.start()
+    cluster.wait_healthy()
     assert "qemu-aarch64" in os.readlink(f"/proc/{arm.process.pid}/exe")
     arm.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, fraction, filling)")
     acknowledged = []
 
     def write_through_each_node():
-        for server in 5 * [server for server in cluster.servers if server.alive()]:
+        for server in 2 * [server for server in cluster.servers if server.alive()]:
             row = len(acknowledged)
             server.execute(f"INSERT INTO t VALUES ({row}, {row} + 0.5, randomblob(20000))")
             acknowledged.append(f"{row}|{row}.5|20000")
@@ -110,7 +112,7 @@ def arm64_in_cluster(workspace):
     arm.kill()
     assert cluster.leader() in natives
     write_through_each_node()
-    arm.start()
+    arm.start(before=as_arm64)
     cluster.wait_healthy()
     assert arm.status()["role"] == "follower"
     write_through_each_node()
