@@ -29,7 +29,7 @@ ENTER = CHECKOUT / "tests/packages/programs/enter_root.py"
 PLACE = "/any where/tools"
 DATA = Path("/run/data")  # the same folder inside and outside the root
 # Adds a row to its file, and prints how many there are, and then its environment.
-ROWS = """
+ROWS = r"""
 #include <sqlite3.h>
 #include <stdio.h>
 
