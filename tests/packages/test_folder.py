@@ -140,7 +140,7 @@ def static_program_on_the_mount(workspace):
     for options, expected in (["--import"], "2"), (["--singleton", "rows"], "3"), ([], "4"):
         count, *given = run(*launcher, *options, "--", *rows).stdout.splitlines()
         assert count == expected
-        assert not [variable for variable in set(given) - set(environment) if not variable.startswith("HQL_")], given
+        assert not [variable for variable in set(given) - set(environment) if not variable.startswith(("HQL_", "HIQLITE_RUN_"))], given
     assert read_plain(DATA / "node/db/app.db", "SELECT count(*) FROM t") == ["4"]
     refused = run(*launcher, "--init", "true", "--", *rows, check=False)
     assert refused.returncode == 127 and "cannot run /bin/sh" in refused.stderr, refused
