@@ -4,8 +4,7 @@ import signal
 
 from harness import PATIENCE, prepared, read_proc, scenes, wait_until
 from mount.mounted import MOUNT, descendant, machines, start_python
-from run.launching import HIQLITE, PYTHON, Machine, ask, finish, is_running, without_waits
-from run.test_supervised import AS_NOBODY, NOBODY, image
+from run.launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, ask, finish, image, is_running, without_waits
 from support.mount import need_mount
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs", "sql_lines.c")
@@ -29,8 +28,9 @@ def options_work_with_a_static_program(workspace):
         assert ask(program, "INSERT INTO t VALUES ('first')") == "ok" and finish(program) == 0
         assert ask(standby, "SELECT group_concat(x) FROM t") == "ok imported,init,first"
         assert machine.is_placeholder() and machine.sql("SELECT count(*) FROM t") == ["3"]
-        for options, remedy in (["--db", "users/*.db"], "--db for each file"), (["--allow-reset"], "leave out"), (["--pipeline", "full"], "leave that"):
-            said = machine.run("./static", options=options, code=1).stderr
+        assert "on the mount of a launcher already" in machine.run(HIQLITE, "run", "--db", "app.db", "--", "true", options=MOUNT, code=1).stderr
+        for option, remedy in ("--db users/*.db", "--db for each file"), ("--allow-reset", "leave out"), ("--pipeline full", "leave that"):
+            said = machine.run("./static", options=option.split(), code=1).stderr
             assert "fully statically" in said and remedy in said, said
 
 
@@ -118,7 +118,8 @@ def message_names_what_is_missing(workspace):
         missing = {hide_library: "package fuse3", "mount -t tmpfs dev /dev": "--device /dev/fuse", take_right: "right to mount"}
         for step, remedy in missing.items():
             for words in ["--", "./static"], ["--mount", "--", "true"]:
-                said = machine.call("unshare", "-Urm", "sh", "-ec", f'{step}; exec "$@"', "sh", HIQLITE, "run", "--db", "app.db", *words, code=1).stderr
+                without = "unshare", "-Urm", "sh", "-ec", f'{step}; exec "$@"', "sh"
+                said = machine.call(*without, HIQLITE, "run", "--db", "app.db", *words, code=1).stderr
                 assert [each for each in missing.values() if each in said] == [remedy], said
         assert os.listdir(machine.folder) == ["static"]
 
