@@ -2,7 +2,8 @@
 // what SQLite does, with numbers from the input; the others are single calls with any offset and content. These must hold:
 //  - Only a successful write of a commit frame, or a successful end of a journal with a new change counter, changes the log.
 //  - After that call the log has the pages that the program wrote, and a new connection reads them.
-//  - A snapshot has every commit before it and no foreign one after it. SQLite may keep its page cache while the header stays.
+//  - A snapshot has every commit before it and no foreign one after it.
+//  - SQLite may keep its page cache while the header of the -shm stays, or with a journal while the counters of page 1 stay.
 //  - No write-back of the -shm restores a header from before the mount's last one.
 #include <array>
 #include <cstring>
@@ -85,6 +86,7 @@ constexpr std::size_t kHeadersSize = 96;  // of the -shm; the count of checkpoin
 constexpr std::size_t kHeadSize = 136;
 constexpr std::int64_t kIndexUsedMax = 1 << 20;
 constexpr std::size_t kCounterAt = 24;  // of page 1
+constexpr std::size_t kCountersSize = 16;
 constexpr std::size_t kPageCountAt = 28;
 constexpr std::size_t kValidForAt = 92;
 constexpr std::size_t kJournalHeaderSize = 28;
@@ -155,6 +157,8 @@ struct Program {
   PageArray snapshot;
   PageArray cache;
   std::optional<std::size_t> cache_shown;
+  base::Bytes counters;  // of page 1, as the program has last seen them
+  PageArray counted;     // its snapshot then
   Transaction transaction;
   std::unique_ptr<Connection> connection;
 };
@@ -204,6 +208,20 @@ void check_index(Program& program) {
   const auto since_shown = program.heads.begin() + static_cast<std::ptrdiff_t>(program.shown);
   FUZZ_REQUIRE(std::any_of(since_shown, program.heads.end(), is_same));
   FUZZ_REQUIRE(std::memcmp(&head[kHeadersSize], &program.heads.back()[kHeadersSize], sizeof(std::uint32_t)) == 0);
+}
+
+// As sqlite3PagerSharedLock().
+void check_counters(Program& program, const State& state) {
+  const std::byte* const real = &program.snapshot[0][kCounterAt];
+  base::Bytes counters(real, real + kCountersSize);
+  if (!state.in_wal_mode) {
+    FUZZ_REQUIRE(program.connection->read(File::kDatabase, kCounterAt, counters) == 0);
+    // SQLite raises the counter by one. A program that makes it jump can meet the mount's counter.
+    if (!counters.empty() && counters == program.counters && std::memcmp(&program.counted[0][kCounterAt], real, 3) == 0)
+      FUZZ_REQUIRE(program.counted == program.snapshot);
+  }
+  program.counters = counters;
+  program.counted = program.snapshot;
 }
 
 // Without the bytes that the mount sets for a connection with a journal.
@@ -339,6 +357,7 @@ class Scene {
       if (std::exchange(program.cache_shown, program.shown) != program.shown) program.cache = program.snapshot;
       FUZZ_REQUIRE(program.cache == program.snapshot);
     }
+    if (after.is_reading && !after.is_writing) check_counters(program, after);
     if (!after.is_writing) program.transaction = {};
     if (!after.is_writing || before.is_writing || after.in_wal_mode) return;
     base::Bytes counter(sizeof(std::uint32_t));
@@ -488,7 +507,7 @@ class Scene {
     const std::uint8_t choice = input_.u8();
     base::store_be32(&header[24], choice < kWild ? page_size() : input_.u32());
     if (!state_of(*program_).is_locked) lock(File::kDatabase, LockType::kShared, FileLock::kSharedRange);
-    read(File::kDatabase, kCounterAt, 16);
+    read(File::kDatabase, kCounterAt, kCountersSize);
     if (lock(File::kDatabase, LockType::kExclusive, FileLock::kReservedByte) != 0) return;
     call([](Connection& connection) { return connection.create(File::kJournal); });
     write(File::kJournal, 0, header);
@@ -529,7 +548,8 @@ class Scene {
     const auto type = static_cast<LockType>(input_.u8() % 3);
     const std::uint8_t place = input_.u8();
     const std::int64_t in_database = place % 4 == 0 ? 0 : FileLock::kSharedRange + 1 - place % 4;
-    lock(file, type, file == File::kIndex ? FileLock::kWrite + place % 9 : in_database, place < kWild ? kParent : kChild);
+    lock(file, type, file == File::kIndex ? FileLock::kWrite + place % 9 : in_database,
+         place < kWild ? kParent : kChild);
   }
 
   void any_access(Step step) {
@@ -658,6 +678,7 @@ std::vector<Seed> seeds() {
            {begin, grow, {{kUnlockWriter}, {kLockWriter}}, change, {{kReadPage, 2}}}),
       seed("valid-wal-stale", kExists,
            {begin, grow, end, look, begin, change, end, {{second(kLockWriter)}, {second(kEndRead)}}, look}),
+      seed("valid-wal-cache", kExists, {begin, grow, end, look, {{second(kEndRead)}}, begin, change, end, look}),
       seed("valid-wal-refused", kExists, {begin, grow, end, {{kRefuse, 1}}, begin, change, end, {{kRefuse, 0}}, look}),
       seed("valid-write-back", kExists, {begin, grow, end, write_backs, {{kLeaveWal}}, write_backs}),
       seed("valid-single-calls", kExists, {begin, grow, end, begin, single_calls, end, look}),
@@ -674,6 +695,12 @@ std::vector<Seed> seeds() {
             {{kPage, 2, 0, 4}, {kEndJournal, 2}}}),
       seed("valid-wal-write-lock-first", kExists,
            {{{kBeginRead}, {kEndRead}, {kLockWriter}, {kBeginRead}}, grow, end, begin, {{kEndProcess, 0}}, look}),
+      seed("valid-journal-after-wal", 0,
+           {journal,
+            {{kEndJournal, 0}, {kUnlockAll}},
+            {{second(kLeaveWal)}, {second(kBeginJournal), 0}, {second(kPage), 1, 3, 1}, {second(kEndJournal), 0}},
+            {{second(kReopen)}, {kBeginRead}, {kEndRead}, {second(kBeginRead)}, {second(kLockWriter)}},
+            {{second(kFrame), 2, 3, 0, 9}, {second(kUnlockWriter)}, {kLeaveWal}, {kReadPage, 2}}}),
       seed("canary", kExists, {begin, grow, end, begin, {{kFrame, 1, 2, 0, 0}}}),
   };
 }
