@@ -285,6 +285,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--key", nullptr, "PATH", "the key of JSON that has the rows, such as data or result.items"},
         {"--null", nullptr, "TEXT", "a field of CSV that means NULL, such as NA"},
         {"--raw", nullptr, nullptr, "CSV: keep leading apostrophes, and allow text in numeric columns"},
+        {"--quiet", nullptr, nullptr, "print only warnings and errors"},
         {"--foreign-keys", nullptr, nullptr, "enforce foreign keys; default: foreign_keys"},
         {"--json", nullptr, nullptr, "print the result as JSON"}},
        {1, kFiles},

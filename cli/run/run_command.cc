@@ -192,11 +192,8 @@ class Launch {
 
   base::Status run_import(const MappedPath& mapped, const ClusterLock* lock) {
     // Standard output is the program's.
-    std::vector<std::string> words = {"/bin/sh",     "-c",          "exec \"$@\" >/dev/null",
-                                      "sh",          own_program(), "import",
-                                      "--db",        mapped.name,   "--format",
-                                      "sqlite",      "--data-dir",  data_dir_,
-                                      mapped.place()};
+    std::vector<std::string> words = {own_program(), "import", "--quiet",    "--db",    mapped.name,
+                                      "--format",    "sqlite", "--data-dir", data_dir_, mapped.place()};
     if (parsed_.has("config")) words.insert(words.end(), {"-c", parsed_.get("config")});
     say("importing " + mapped.given + " into the database " + mapped.name);
     const auto ended = supervisor_.run(words, own_environment(), lock, user_for_root(data_dir_));

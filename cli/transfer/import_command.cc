@@ -160,10 +160,11 @@ int run_import(const Parsed& parsed) {
     if (!is_file && done->statements == 0U)
       done->warnings.add("the input has no statement; check the program that writes it");
     session.clear_progress();
-    std::printf("%s\n", (parsed.has("json") ? transfer::json_of(*done) : summary_of(*done, import)).c_str());
+    if (!parsed.has("quiet"))
+      std::printf("%s\n", (parsed.has("json") ? transfer::json_of(*done) : summary_of(*done, import)).c_str());
     std::string warnings;
     for (const std::string& warning : done->warnings.texts()) warnings.append("warning: ").append(warning).append("\n");
-    return parsed.has("json") ? "" : warnings;
+    return parsed.has("json") && !parsed.has("quiet") ? "" : warnings;
   });
 }
 
