@@ -113,7 +113,7 @@ def unknown_database_is_not_empty(workspace):
         assert ask(program, "os.path.getsize('app.db') > 0") == "True"
         assert ask(program, "one(db, 'SELECT count(*) FROM sqlite_schema')") == "SQLITE_BUSY"
         cluster.servers[0].start()
-        cluster.wait_healthy()
+        assert ask(program, "db.execute('PRAGMA busy_timeout = 60000')") == "ok"
         assert ask(program, "db.execute('INSERT INTO t VALUES (1)')") == "ok"
         assert read_plain(cluster.servers[0].file("app.db"), "SELECT x FROM t") == ["1"]
 
