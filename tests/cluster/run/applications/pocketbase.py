@@ -121,10 +121,10 @@ class Recipe(Deployment):
     def others(self, copy):
         return [other for other in self.copies if other is not copy]
 
-    @staticmethod
-    def crash(copy):
+    def crash(self, copy):
         """Kills all processes of the machine: the node, the launcher, the mount and PocketBase."""
         copy.node.pause()  # so that it cannot release the lock of a launcher that dies first
         copy.kill()
         copy.node.kill()
         copy.seen.clear()
+        wait_until(lambda: not self.application.listens(copy), "the last thread of PocketBase to end")
