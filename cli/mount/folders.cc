@@ -57,6 +57,7 @@ int Folders::open(std::uint64_t folder, Inode inode, SharedIndex::Store store) {
     is_free = connections_.try_emplace(folder).second;
   }
   if (is_free) {
+    database.was_opened = true;
     auto connection = std::make_shared<Connection>(database.shared, database.local, std::move(store));
     const base::MutexLock lock(mutex_);
     connections_[folder] = {std::move(connection), inode};

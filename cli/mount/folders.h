@@ -23,6 +23,7 @@ class Folders {
         : shared(std::move(mapped), std::move(data_dir), std::move(parameters)), local(shared) {}
     MountedDatabase shared;
     LocalView local;
+    std::atomic<bool> was_opened = false;
   };
   // Complete before any other use. Folder n belongs to database n % size().
   std::deque<Database>& databases() { return databases_; }

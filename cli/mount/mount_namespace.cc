@@ -81,7 +81,7 @@ base::Status MountNamespace::enter(const std::string& point) {
                                 (errno == EACCES ? "Allow this user to read and write it, as `chmod 666 /dev/fuse` does"
                                                  : "Run `modprobe fuse`; with Docker add --device /dev/fuse") +
                                 (unshared ? "" : ". Also, " + unshared.error().message));
-  HQL_TRY(unshared);
+  if (!unshared) return unshared.error();
   // Later mounts of the machine still arrive, and ours do not leave.
   if (!set_propagation("/", MS_REC | MS_SLAVE)) return no_right("mount");
   return mount_files();

@@ -9,12 +9,15 @@
 #include <sys/wait.h>
 #include <sysexits.h>
 
+#include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <utility>
 
 #include "base/os/output.h"
+#include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "cli/mount/file_system.h"
@@ -29,6 +32,7 @@ namespace {
 
 // A switched link causes no event.
 constexpr int kLookEveryMs = 500;
+constexpr base::Micros kOpenWithin = 10 * base::kSecond;
 constexpr char kRootsPoint[] = "/run/hiqlite-mount";
 
 // The program of root may change to a user who cannot enter `data_dir`. The folder stays empty outside the namespace.
@@ -65,10 +69,12 @@ class MountProcess {
     HQL_TRY(ask_sql(host_.get(), "SELECT hql_remote('unix:' || ?1, '{\"lazy\":true}')", settings_.data_dir));
     HQL_TRY(serve_files(mounts_.device(), folders_, [this](pid_t thread) { note_lost_write(thread); }));
     is_serving_ = true;
-    for (;;) {
+    for (const base::Micros began = base::now();;) {
       std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {changes.get(), POLLPRI, 0}}};
       ::poll(waiting.data(), waiting.size(), kLookEveryMs);
-      if (const auto ended = take_signals()) return *ended;
+      const std::optional<Ending> ended = take_signals();
+      if (ended ? ended->code == 0 : base::now() >= began + kOpenWithin) warn_if_unused();
+      if (ended) return *ended;
       HQL_TRY(keep_covered());
     }
   }
@@ -111,6 +117,18 @@ class MountProcess {
     return {};
   }
 
+  // The mount does not see the program's other files. With a wrong path, all that it sees is that nothing happens.
+  void warn_if_unused() {
+    const auto was_opened = [](const Folders::Database& database) { return database.was_opened.load(); };
+    if (settings_.is_init || std::exchange(has_looked_at_use_, true) ||
+        std::any_of(folders_.databases().begin(), folders_.databases().end(), was_opened))
+      return;
+    say("the program has not opened " + settings_.paths.front().given +
+        (settings_.paths.size() > 1 ? " or another --db" : "") +
+        " so far. A SQLite file at any other path is not replicated; `hiqlite run --check -- PROGRAM` lists the "
+        "program's files");
+  }
+
   // A write cannot fail with SQLITE_BUSY, and drivers ignore an error behind the rows of RETURNING. Any thread.
   void note_lost_write(pid_t thread) {
     if (!settings_.ends_lost_writer || thread <= 0) return;
@@ -148,6 +166,7 @@ class MountProcess {
   Folders folders_;
   pid_t program_ = 0;
   bool is_serving_ = false;
+  bool has_looked_at_use_ = false;
   std::atomic<bool> has_killed_ = false;
 };
 

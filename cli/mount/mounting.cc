@@ -18,7 +18,7 @@ namespace cli {
 namespace {
 
 constexpr char kEndOfPaths[] = "--";
-constexpr std::size_t kFixedWords = 4;
+constexpr std::size_t kFixedWords = 5;
 constexpr std::size_t kWordsOfPath = 3;
 
 struct Trial {
@@ -94,8 +94,12 @@ MountSettings MountSettings::of(const Parsed& parsed, const node::Config& config
                                 const std::vector<MappedPath>& paths) {
   if (!parsed.has("pipeline") && config.pipeline == "full") say("the mount uses pipeline=safe instead of full");
   const std::string pipeline = parsed.get("pipeline", config.pipeline == "off" ? "off" : "safe");
-  return {data_dir, "&consistency=" + parsed.get("consistency", "current") + "&pipeline=" + pipeline,
-          parsed.get("lost-write", "exit") == "exit", false, paths};
+  return {data_dir,
+          "&consistency=" + parsed.get("consistency", "current") + "&pipeline=" + pipeline,
+          parsed.get("lost-write", "exit") == "exit",
+          false,
+          false,
+          paths};
 }
 
 std::vector<std::string> MountSettings::command() const {
@@ -104,7 +108,8 @@ std::vector<std::string> MountSettings::command() const {
                                     data_dir,
                                     parameters,
                                     ends_lost_writer ? "exit" : "error",
-                                    has_lock ? "locked" : "unlocked"};
+                                    has_lock ? "locked" : "unlocked",
+                                    is_init ? "init" : "program"};
   for (const MappedPath& mapped : paths) words.insert(words.end(), {mapped.path, mapped.given, mapped.name});
   words.emplace_back(kEndOfPaths);
   words.insert(words.end(), program.begin(), program.end());
@@ -113,7 +118,7 @@ std::vector<std::string> MountSettings::command() const {
 
 std::optional<MountSettings> MountSettings::from_words(const std::vector<std::string>& words) {
   if (words.size() < kFixedWords) return std::nullopt;
-  MountSettings settings{words[0], words[1], words[2] == "exit", words[3] == "locked", {}};
+  MountSettings settings{words[0], words[1], words[2] == "exit", words[3] == "locked", words[4] == "init", {}};
   auto at = words.begin() + kFixedWords;
   for (; words.end() - at > std::ptrdiff_t{kWordsOfPath} && *at != kEndOfPaths; at += kWordsOfPath)
     settings.paths.push_back({.given = at[1], .path = at[0], .name = at[2]});

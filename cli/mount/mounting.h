@@ -24,6 +24,7 @@ struct MountSettings {
   std::string parameters;  // of the shim's URI, each behind an "&"
   bool ends_lost_writer = true;
   bool has_lock = false;  // a watchdog is the parent
+  bool is_init = false;   // the command of --init, which need not use a database
   std::vector<MappedPath> paths;
   std::vector<std::string> program = {};
 

@@ -147,10 +147,12 @@ base::Status check_placeholder(const Parsed& parsed, const MappedPath& mapped, c
   const std::string place = mapped.place();
   const auto is_known = [&] { return record.has_path(mapped.name, place); };
   if (const auto other = mapped.is_named || is_known() ? std::nullopt : record.other_path(mapped.name, place))
-    return base::make_error(base::Code::kExists,
-                            "the database " + mapped.name + " belongs to " + *other +
-                                ". Give this path its own: --db " + base::shell_word(mapped.given + "=other.db") +
-                                "; or share that one: --db " + base::shell_word(mapped.given + "=" + mapped.name));
+    return base::make_error(
+        base::Code::kExists,
+        "the database " + mapped.name + " belongs to " + *other +
+            (vfs::look_at(place) == AtPath::kPlaceholder ? ". Delete the placeholder here, and give" : ". Give") +
+            " this path its own: --db " + base::shell_word(mapped.given + "=other.db") + "; or share that one: --db " +
+            base::shell_word(mapped.given + "=" + mapped.name));
   HQL_TRY(check_origin(mapped, data_dir));
   if (exists || vfs::look_at(place) != AtPath::kPlaceholder) return {};
   if (!vfs::read_placeholder(place))

@@ -114,6 +114,7 @@ class Launch {
     if (!mount_) return supervisor_.run(words, environment(lock), lock);
     MountSettings settings = *mount_;
     settings.has_lock = lock != nullptr;
+    settings.is_init = runs_init_;
     settings.program = words;
     const std::optional<Ending> ended = supervisor_.run(settings.command(), environment(lock), lock);
     const auto is_reserved = [](const MappedPath& mapped) {

@@ -57,6 +57,15 @@ sys.exit(sum(1 for _ in iter(lambda: signal.sigwait([signal.SIGRTMIN, signal.SIG
             assert program.wait(PATIENCE) == -signal.SIGTERM
 
 
+def wrong_path_is_reported(workspace):
+    warning = "has not opened app.db"
+    with machines(workspace, 1) as (_, (machine,)):
+        assert warning in machine.run("sqlite3", "typo.db", "CREATE TABLE t(x)", options=MOUNT).stderr
+        assert machine.run("sqlite3", "app.db", "PRAGMA user_version", options=[*MOUNT, "--db", "spare.db", "--init", "true"]).stderr == ""
+        machine.start("cat", options=MOUNT)
+        machine.wait_for_log(warning)
+
+
 def kills_leave_no_mount(workspace):
     with machines(workspace, 1) as (_, (machine,)):
         machine.sql("CREATE TABLE t(x)")
@@ -126,4 +135,4 @@ def message_names_what_is_missing(workspace):
 
 SCENES = scenes(*prepared(need_mount, kills_leave_no_mount),
                 slow=prepared(need_mount, options_work_with_a_static_program, launcher_ends_as_its_program, runs_without_root,
-                              only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing))
+                              only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing, wrong_path_is_reported))

@@ -148,14 +148,14 @@ def backup_and_restore(workspace):
         def is_refused():
             """PocketBase loads a new hook by executing itself again."""
             with contextlib.suppress(Failed):
-                return "hiqlite import --replace" in app.ask(first, "/api/backups/none.zip/restore", {"key": "none.zip"}, expected=400)
+                return "--db data.db --replace" in app.ask(first, "/api/backups/none.zip/restore", {"key": "none.zip"}, expected=400)
             return False
 
         hook = Path(first.folder, "restore.pb.js")
         hook.write_text(block_with("routerUse"), encoding="utf-8")
         shutil.move(hook, Path(first.folder, "pb_hooks"))
         wait_until(is_refused, "the hook to refuse a restore")
-        assert "hiqlite import --replace" in app.ask(first, "/api/backups/plain.zip/restore", {"key": "plain.zip"}, expected=400)
+        assert "--db data.db --replace" in app.ask(first, "/api/backups/plain.zip/restore", {"key": "plain.zip"}, expected=400)
         app.ask(first, "/api/backups", {"name": "tuesday.zip"}, expected=204)
 
         recipe.stop_units()
