@@ -169,7 +169,7 @@ def leaving_wal_mode_empties_the_cache(workspace):
 
 
 def writer_gets_its_turn(workspace):
-    """Preloaded writers keep the queue full, and each commit outlasts a reservation."""
+    """Preloaded writers keep the queue full, and each commit outlasts a reservation. It needs a machine that is not overloaded."""
     hammer = """
 import sqlite3
 db = sqlite3.connect("app.db", isolation_level=None, timeout=600)
@@ -222,4 +222,5 @@ def computing_transaction_is_not_idle(workspace):
 SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                 slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
-                              writer_gets_its_turn, reader_after_contention_holds_up_no_writer, computing_transaction_is_not_idle))
+                              reader_after_contention_holds_up_no_writer, computing_transaction_is_not_idle),
+                soak=prepared(need_mount, writer_gets_its_turn))
