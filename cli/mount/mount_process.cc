@@ -132,9 +132,8 @@ class MountProcess {
   // A write cannot fail with SQLITE_BUSY, and drivers ignore an error behind the rows of RETURNING. Any thread.
   void note_lost_write(pid_t thread) {
     if (!settings_.ends_lost_writer || thread <= 0) return;
-    say("a write of the program has failed. Its driver might report success, so its process is killed; --lost-write "
-        "error "
-        "lets it go on");
+    say("a write of the program has failed. Its driver might report success, so its process is killed; "
+        "--lost-write error lets it go on");
     has_killed_ = true;
     ::kill(thread, SIGKILL);
   }
