@@ -382,7 +382,15 @@ class Pod:
         if self.kill_at is None:
             self.ready, self.deleted_at = False, time.monotonic()
             self.kill_at = self.deleted_at + self.spec.get("terminationGracePeriodSeconds", 30)
-            for container in self.containers.values():
-                if number != signal.SIGTERM and container.runs():
-                    container.signal(number)
+            if number == signal.SIGKILL:
+                self._crash()
             self._stop_next()
+
+    def _crash(self):
+        """As its machine fails: no container sees another one end. So the sidecars pause, and the main container has ended before they do."""
+        running = [container for container in self.containers.values() if container.runs()]
+        for container in running[:-1]:
+            container.signal(signal.SIGSTOP)
+        for container in reversed(running):
+            container.signal(signal.SIGKILL)
+            container.process.wait(4 * PATIENCE)
