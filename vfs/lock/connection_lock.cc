@@ -163,13 +163,13 @@ std::optional<Tip> ConnectionLock::before_read() {
     activity.enter(Phase::kReads);
     return std::nullopt;
   }
-  std::optional<Tip> tip;
   if (connection_.replay != nullptr) {
     if (connection_.replay->expects_write) early_refusal_ = acquire(locals_->has_holder() ? kStall : kUpgradePatience);
-    if (is_early()) tip = std::move(connection_.tip);
-    if (!tip) activity.enter(Phase::kReads);
-    return tip;
+    if (!is_early()) return activity.enter(Phase::kReads), std::nullopt;
+    locals_->locked_early(this);
+    return std::move(connection_.tip);
   }
+  std::optional<Tip> tip;
   const bool is_explicit = sqlite3_get_autocommit(db) == 0;
   const bool writes = guess_.statement_writes(db);
   activity.note_statement(guess_.found());
@@ -201,7 +201,7 @@ void ConnectionLock::drop_early() {
   release();
 }
 
-int ConnectionLock::lock_on_snapshot() {
+int ConnectionLock::lock_on_snapshot(bool has_waited) {
   sqlite3* const db = connection_.db;
   const Replay* const replay = connection_.replay;  // its program may have no busy handler
   const bool has_read =
@@ -211,8 +211,9 @@ int ConnectionLock::lock_on_snapshot() {
     guess_.note_upgrade(db);
   }
   if (db != nullptr && !has_read && replay == nullptr) connection_.backup_target = !guess_.note_statement(db);
-  const base::Micros patience =
-      has_read ? (locals_->has_holder() ? 0 : kUpgradePatience) : (locals_->has_explicit_holder() ? 0 : kPatience);
+  base::Micros patience = has_read ? (locals_->has_holder() || has_waited ? 0 : kUpgradePatience)
+                                   : (locals_->has_explicit_holder() ? 0 : kPatience);
+  if (replay != nullptr && locals_->holder_may_only_read()) patience = kUpgradePatience;  // a reader refuses nobody
   connection_.activity.find_statement();
   const base::Micros since = waits_since_ != 0 ? waits_since_ : base::now();
   if (const int rc = acquire(patience); rc != SQLITE_OK) {
@@ -236,9 +237,11 @@ int ConnectionLock::lock() {
   guess_.note_write(base::now());
   connection_.backup_target = false;
   int rc = std::exchange(early_refusal_, SQLITE_OK);
-  if (rc == SQLITE_OK && !is_early()) {
+  // The program of the mount may have read for some time since, and the holder may have ended without a change.
+  const bool asks_again = rc == SQLITE_BUSY && connection_.replay != nullptr;
+  if (asks_again || (rc == SQLITE_OK && !is_early())) {
     if (auto single = check_single_database(connection_); !single) return report(&connection_, single.error());
-    rc = lock_on_snapshot();
+    rc = lock_on_snapshot(asks_again);
     if (rc == SQLITE_BUSY_SNAPSHOT || rc == SQLITE_BUSY) guess_.note_refused_upgrade();
   }
   if ((rc & 0xff) == SQLITE_BUSY) {

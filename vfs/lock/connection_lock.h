@@ -79,7 +79,8 @@ class ConnectionLock {
   base::Result<Tip> stay_queued(const ShimDatabase::GiveUp& give_up);
   int acquire(base::Micros patience);
   std::optional<Tip> reserve();
-  int lock_on_snapshot();
+  // `has_waited`: before_read() has spent the patience.
+  int lock_on_snapshot(bool has_waited);
   [[nodiscard]] bool is_single_threaded() const;
 
   ShimConnection& connection_;

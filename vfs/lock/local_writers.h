@@ -3,6 +3,7 @@
 #pragma once
 
 #include <atomic>
+#include <initializer_list>
 #include <thread>
 
 #include "vfs/lock/early_holders.h"
@@ -25,8 +26,15 @@ class LocalWriters {
   void locked(const void* who, bool is_explicit) {
     is_explicit_.store(is_explicit);
     holder_.store(who);
+    possible_reader_.store(nullptr);
   }
-  void unlocked(const void* who) { holder_.compare_exchange_strong(who, nullptr); }
+  // On the mount, a snapshot can begin with the lock. If the program only reads, that lock ends within kReservationMax.
+  void locked_early(const void* who) { possible_reader_.store(who); }
+  void unlocked(const void* who) {
+    for (std::atomic<const void*>* const each : {&holder_, &possible_reader_})
+      if (const void* own = who; each->load() == who) each->compare_exchange_strong(own, nullptr);
+  }
+  [[nodiscard]] bool holder_may_only_read() const { return possible_reader_.load() != nullptr; }
   // The node may have taken the lock from that connection since.
   [[nodiscard]] bool has_holder() const { return holder_.load() != nullptr; }
   [[nodiscard]] bool has_explicit_holder() const { return has_holder() && is_explicit_.load(); }
@@ -39,6 +47,7 @@ class LocalWriters {
   std::atomic<std::thread::id> first_thread_{};
   std::atomic<bool> several_threads_{false};
   std::atomic<const void*> holder_{nullptr};
+  std::atomic<const void*> possible_reader_{nullptr};
   std::atomic<bool> is_explicit_{false};
 };
 

@@ -1,7 +1,7 @@
 """What the tests of the mount's own rules share. Python is their program: --mount serves it as it does a static one."""
 import contextlib
 
-from harness import STEADY, Cluster, read_proc
+from harness import STEADY, Cluster
 from harness.links import Links
 from run.launching import PYTHON, Machine
 
@@ -30,18 +30,6 @@ for line in sys.stdin:
 
 def start_python(machine, *options, db="app.db"):
     return machine.start(PYTHON, "-c", PYTHON_LOOP, db=db, options=[*MOUNT, *options])
-
-
-def children_of(pid):
-    return [int(each) for each in read_proc(f"/proc/{pid}/task/{pid}/children").split()]
-
-
-def descendant(pid, name):
-    """The first process of this name below `pid`, or None."""
-    for child in children_of(pid):
-        if found := child if read_proc(f"/proc/{child}/comm").strip() == name else descendant(child, name):
-            return found
-    return None
 
 
 @contextlib.contextmanager

@@ -3,8 +3,8 @@ import os
 import signal
 
 from harness import PATIENCE, prepared, scenes, wait_until
-from mount.mounted import descendant, machines, start_python
-from run.launching import PYTHON, ask, finish
+from mount.mounted import machines, start_python
+from run.launching import PYTHON, ask, descendant, finish
 from support.mount import need_mount
 
 REPORTS = ("--lost-write", "error")
@@ -203,6 +203,20 @@ def reader_after_contention_holds_up_no_writer(workspace):
             assert ask(program, "one(db, 'SELECT count(*) FROM t'), db.close()") == f"({count + 1}, None)"
 
 
+def earlier_contention_refuses_no_write(workspace):
+    """Refused attempts leave a connection without credit, and make its next snapshot ask for the write lock. On a plain file both writes succeed."""
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program = start_python(machine)
+        assert ask(program, "holder, db, reader = (connect(timeout=0) for _ in range(3))") == "ok"
+        assert ask(program, "holder.execute('BEGIN IMMEDIATE')") == "ok" and ask(program, INSERT) == "SQLITE_BUSY"
+        assert ask(program, f"db.execute('BEGIN'); one(db, 'SELECT count(*) FROM t'); holder.execute('COMMIT'); {INSERT}; db.commit()") == "ok"
+        assert ask(program, "holder.execute('BEGIN IMMEDIATE')") == "ok"
+        assert {ask(program, each) for each in (INSERT.replace("db", "reader"), *[INSERT] * 10)} == {"SQLITE_BUSY"}
+        assert ask(program, f"holder.execute('COMMIT'); reader.execute('BEGIN'); one(reader, 'SELECT count(*) FROM t'); {INSERT}") == "ok"
+        assert machine.sql("SELECT count(*) FROM t") == ["2"]
+
+
 def computing_transaction_is_not_idle(workspace):
     with machines(workspace, 1, "idle_transaction_timeout_ms = 2000\n") as (_, (machine,)):
         machine.sql("CREATE TABLE t(x)")
@@ -222,5 +236,5 @@ def computing_transaction_is_not_idle(workspace):
 SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                 slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
-                              reader_after_contention_holds_up_no_writer, computing_transaction_is_not_idle),
+                              reader_after_contention_holds_up_no_writer, earlier_contention_refuses_no_write, computing_transaction_is_not_idle),
                 soak=prepared(need_mount, writer_gets_its_turn))

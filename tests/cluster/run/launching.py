@@ -31,6 +31,18 @@ def is_running(pid):
     return bool(fields) and fields[0] not in "ZX"
 
 
+def children_of(pid):
+    return [int(each) for each in read_proc(f"/proc/{pid}/task/{pid}/children").split()]
+
+
+def descendant(pid, name):
+    """The first process of this name below `pid`, or None."""
+    for child in children_of(pid):
+        if found := child if read_proc(f"/proc/{child}/comm").strip() == name else descendant(child, name):
+            return found
+    return None
+
+
 class Machine:
     """A folder, and the options that name its node. Without `server` that is the embedded one. Leaving it kills its launchers."""
 
