@@ -6,7 +6,7 @@ add_executable(hiqlite
     completion/completion.cc
     join/join_by_token.cc join/own_address.cc join/secret_command.cc join/token_command.cc
     mount/connection.cc mount/database.cc mount/folders.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
-    mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/wal_mode.cc
+    mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/use_watch.cc mount/wal_mode.cc
     ready/ready_check.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc

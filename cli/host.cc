@@ -51,6 +51,12 @@ base::Result<base::Connection> open_host(const std::string& uri) {
   return base::make_error(base::Code::kNotFound, "cannot load " + extension_path() + ": " + why);
 }
 
+base::Result<base::Connection> open_attached_host(const std::string& data_dir) {
+  HQL_ASSIGN(host, open_host());
+  HQL_TRY(ask_sql(host.get(), "SELECT hql_remote('unix:' || ?1, '{\"lazy\":true}')", data_dir));
+  return std::move(host);
+}
+
 base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter) {
   const base::Compiled statement = base::compile(db, sql);
   if (statement && sqlite3_bind_parameter_count(statement.get()) == 1)

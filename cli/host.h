@@ -17,6 +17,8 @@ void use_sqlite();
 std::string extension_path();
 // Opens a connection, and loads the extension into it. kNotFound: that failed.
 base::Result<base::Connection> open_host(const std::string& uri = ":memory:");
+// The same, attached to the node of `data_dir`. The node need not run yet.
+base::Result<base::Connection> open_attached_host(const std::string& data_dir);
 // The first value of the statement's first row, as text. `parameter` is bound to ?1 if there is that. Errors: as restore_code().
 base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter = "");
 using base::restore_code;

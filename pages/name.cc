@@ -28,6 +28,8 @@ base::Error wrong(const std::string& name, const std::string& rule) {
 base::Status valid_database_name(const std::string& name) {
   if (name.empty()) return wrong(name, "is empty: use 1 to 64 of A-Z a-z 0-9 . _ -");
   if (name.size() > kNameMax) return wrong(name, "is longer than 64 bytes");
+  if (name.find('/') != std::string::npos)
+    return wrong(name, "has a byte outside A-Z a-z 0-9 . _ -; give a name without a folder, such as app.db");
   for (const char c : name)
     if (!is_name_byte(c)) return wrong(name, "has a byte outside A-Z a-z 0-9 . _ -");
   if (name.front() == '.' || name.front() == '-') return wrong(name, "begins with '.' or '-'");

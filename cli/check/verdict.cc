@@ -2,13 +2,10 @@
 #include "cli/check/verdict.h"
 
 #include <algorithm>
-#include <array>
 #include <cstdio>
-#include <filesystem>
-#include <fstream>
-#include <string_view>
 
 #include "cli/mount/mounting.h"
+#include "cli/run/database_header.h"
 #include "ext/loader/host.h"
 #include "ext/preload/settings.h"
 #include "vfs/mapped/placeholder.h"
@@ -24,11 +21,8 @@ struct Objection {
 
 // The reserved bytes 72 to 91 are zero. They give away a cipher that leaves the first bytes readable.
 bool has_sqlite_header(const std::string& path) {
-  std::array<char, 92> bytes{};
-  if (std::error_code missing; std::filesystem::is_regular_file(path, missing))
-    std::ifstream(path).read(bytes.data(), bytes.size());
-  const std::string_view header(bytes.data(), bytes.size());
-  return header.starts_with("SQLite format 3") && header.find_first_not_of('\0', 72) == std::string_view::npos;
+  const std::string header = database_header(path);
+  return !header.empty() && header.find_first_not_of('\0', 72) >= 92;
 }
 
 bool is_wanted(const std::vector<MappedPath>& wanted, const std::string& path) {
@@ -106,7 +100,7 @@ Objection objection(const Observation& seen, const std::vector<MappedPath>& path
   if (seen.code != 0) return {"the program has failed with exit code " + std::to_string(seen.code)};
   if (seen.findings.empty() && !seen.uses_mount)
     return {"no SQLite was found. The program has not used it yet, or it takes no file locks, as sql.js"};
-  const std::string how = seen.uses_mount ? " with SQLite's file locks, which the mount needs" : "";
+  const std::string how = seen.uses_mount ? ", or not with SQLite's file locks, which the mount needs" : "";
   for (const MappedPath& mapped : paths)
     if (!is_opened(seen, {mapped})) return {"the program has not opened " + mapped.given + how};
   return {is_opened(seen, {}) ? "" : "the program has opened no database file" + how};

@@ -117,9 +117,10 @@ int Connection::lock(File file, const FileLock& lock) {
   std::atomic<std::uint64_t>& owner = is_of_database ? database_owner_ : index_owner_;
   if ((is_of_database ? is_locked_ : replayer_.is_reading()) && owner != 0 && owner != lock.owner) return refusal;
   owner = lock.owner;
-  tick_at_ = 0;  // the call may wait for long
+  tick_at_ = read_lock_since_ = 0;  // the call may wait for long
   const int error = is_of_database ? lock_database(lock) : wal_.lock(lock);
   tick_at_ = replayer_.early_lock_ends_at();
+  if (is_locked_ && !in_wal_mode_ && !replayer_.is_writing()) read_lock_since_ = base::now();
   return error;
 }
 
@@ -137,6 +138,7 @@ void Connection::end_locks_of(std::uint64_t owner) {
     journal_.end_read();
     if (in_wal_mode_) wal_.reset();
     is_locked_ = is_locked_ && in_wal_mode_;
+    read_lock_since_ = 0;
   }
   if (owner == database_owner_) database_owner_ = 0;
 }

@@ -34,6 +34,8 @@ class Connection {
   // When to call tick(), after a lock. 0: never.
   [[nodiscard]] base::Micros tick_at() const { return tick_at_; }
   void tick();
+  // Since when it has had only SHARED, with a rollback journal. That is how locking_mode=EXCLUSIVE looks. 0: it has not.
+  [[nodiscard]] base::Micros read_lock_since() const { return read_lock_since_; }
   // That process has closed the database file, or has ended. Only an owner waits for the connection.
   void end_locks_of(std::uint64_t owner);
 
@@ -58,6 +60,7 @@ class Connection {
   bool has_left_wal_ GUARDED_BY(mutex_) = false;  // by PRAGMA journal_mode
   bool has_journal_ GUARDED_BY(mutex_) = false;
   std::atomic<base::Micros> tick_at_ = 0;
+  std::atomic<base::Micros> read_lock_since_ = 0;
   // After a fork, parent and child have the same connection, and take turns. 0: nobody.
   std::atomic<std::uint64_t> database_owner_ = 0;
   std::atomic<std::uint64_t> index_owner_ = 0;

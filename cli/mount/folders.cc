@@ -83,4 +83,14 @@ std::shared_ptr<Connection> Folders::find(std::uint64_t folder) {
   return found != connections_.end() ? found->second.connection : nullptr;
 }
 
+std::set<const MountedDatabase*> Folders::with_read_lock_since(base::Micros time) {
+  std::set<const MountedDatabase*> found;
+  const base::MutexLock lock(mutex_);
+  for (const auto& [folder, open] : connections_)
+    if (const base::Micros since = open.connection ? open.connection->read_lock_since() : 0;
+        since != 0 && since <= time)
+      found.insert(&database_of(folder).shared);
+  return found;
+}
+
 }  // namespace cli::mount

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 
 #include "base/mutex.h"
 #include "cli/mount/connection.h"
@@ -47,6 +48,8 @@ class Folders {
   void close(std::uint64_t folder);
   // Shared with the requests that are running. Null: the database file is not open.
   std::shared_ptr<Connection> find(std::uint64_t folder);
+  // The databases of the connections whose read_lock_since() is no later.
+  std::set<const MountedDatabase*> with_read_lock_since(base::Micros time);
 
  private:
   struct Open {

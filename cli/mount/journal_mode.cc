@@ -127,8 +127,8 @@ int JournalMode::write(std::int64_t offset, base::ByteView bytes) {
         "the mount cannot serve locking_mode=EXCLUSIVE, or a VFS without SQLite's usual locks; use the defaults");
   if (journal_.size() == 0)
     return refuse(
-        "the mount cannot serve journal_mode=MEMORY or OFF, which mark no commit; use WAL, DELETE, TRUNCATE or "
-        "PERSIST");
+        "the mount cannot serve journal_mode=MEMORY or OFF, which mark no commit; never set these, and use WAL, "
+        "DELETE, TRUNCATE or PERSIST");
   if (bytes.size() == 1 && offset >= size()) return 0;  // SQLITE_FCNTL_CHUNK_SIZE without fallocate()
   if (bytes.size() != page_size() || offset % page_size() != 0 || offset / page_size() >= UINT32_MAX)
     return refuse_page_size();

@@ -24,6 +24,7 @@
 #include "cli/mount/folders.h"
 #include "cli/mount/mount_namespace.h"
 #include "cli/mount/mounting.h"
+#include "cli/mount/use_watch.h"
 #include "cli/run/child.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -64,11 +65,11 @@ class MountProcess {
     }
     // The shim looks for a plain file of a new database's name in the working directory.
     if (::chdir(point.c_str()) != 0) return base::make_error(base::Code::kIo, point + ": " + std::strerror(errno));
-    HQL_ASSIGN(host, open_host());
+    HQL_ASSIGN(host, open_attached_host(settings_.data_dir));
     host_ = std::move(host);
-    HQL_TRY(ask_sql(host_.get(), "SELECT hql_remote('unix:' || ?1, '{\"lazy\":true}')", settings_.data_dir));
     HQL_TRY(serve_files(mounts_.device(), folders_, [this](pid_t thread) { note_lost_write(thread); }));
     is_serving_ = true;
+    watch_.emplace(folders_, std::vector{point, settings_.data_dir});
     for (const base::Micros began = base::now();;) {
       std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {changes.get(), POLLPRI, 0}}};
       ::poll(waiting.data(), waiting.size(), kLookEveryMs);
@@ -117,7 +118,7 @@ class MountProcess {
     return {};
   }
 
-  // The mount does not see the program's other files. With a wrong path, all that it sees is that nothing happens.
+  // A program with a wrong path may end before UseWatch has seen its file.
   void warn_if_unused() {
     const auto was_opened = [](const Folders::Database& database) { return database.was_opened.load(); };
     if (settings_.is_init || std::exchange(has_looked_at_use_, true) ||
@@ -163,6 +164,7 @@ class MountProcess {
   std::vector<std::string> covered_;  // by database
   base::Connection host_;
   Folders folders_;
+  std::optional<UseWatch> watch_;
   pid_t program_ = 0;
   bool is_serving_ = false;
   bool has_looked_at_use_ = false;

@@ -62,8 +62,6 @@ std::string unserved_option(const Parsed& parsed, const std::vector<MappedPath>&
 
 }  // namespace
 
-std::string mount_obstacle() { return try_mount().obstacle; }
-
 base::Result<bool> chooses_mount(const Parsed& parsed, const std::vector<MappedPath>& paths) {
   for (const MappedPath& mapped : paths)
     if (mount::is_link_to_mount(mapped.path))
@@ -83,10 +81,9 @@ base::Result<bool> chooses_mount(const Parsed& parsed, const std::vector<MappedP
       say("the mount needs a user namespace, in which the program has no capabilities; add CAP_SYS_ADMIN to keep them");
     return true;
   }
-  return base::make_error(base::Code::kRefused,
-                          parsed.has("mount")
-                              ? "--mount: " + why
-                              : program + " " + unreached + ". The mount could run it as it is, but " + why);
+  return base::make_error(base::Code::kRefused, parsed.has("mount") ? "--mount: " + why
+                                                                    : program + " needs the mount, but " + why +
+                                                                          ". The program " + unreached);
 }
 
 // A read through the mount cannot fail as one on an undecided transaction must.

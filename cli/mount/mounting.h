@@ -11,11 +11,8 @@
 
 namespace cli {
 
-// What this machine lacks for a mount, and the remedy. Empty: nothing. It makes a trial mount in a child process.
-std::string mount_obstacle();
-
 // Whether the program runs on the mount: by --mount, or because the preload library cannot reach it.
-// kRefused: it needs the mount, which the machine or an option forbids.
+// kRefused: it needs the mount, which the machine or an option forbids. It makes a trial mount in a child process.
 base::Result<bool> chooses_mount(const Parsed& parsed, const std::vector<MappedPath>& paths);
 
 // What the launcher tells the process `hql-mount`, which starts the program.

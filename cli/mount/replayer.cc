@@ -33,6 +33,8 @@ bool Replayer::has_credit() {
   return credit_ > 0;
 }
 
+bool Replayer::must_give_up() { return !has_credit() && read_was_refused_ && is_retry(); }
+
 Replayer::Lock Replayer::refuse(Lock outcome) {
   credit_ = std::max(-vfs::kStall, credit_ - std::exchange(waited_, 0));
   credited_at_ = refused_at_ = base::now();
@@ -41,7 +43,7 @@ Replayer::Lock Replayer::refuse(Lock outcome) {
 
 base::Result<bool> Replayer::find_database() {
   const base::Micros began = base::now();
-  if (!has_credit() && read_was_refused_ && is_retry()) {
+  if (must_give_up()) {
     refuse(Lock::kBusy);
     return base::make_error(base::Code::kBusy, "");
   }
@@ -70,10 +72,10 @@ int Replayer::open() {
 Replayer::Lock Replayer::begin_read() {
   if (is_reading_) return Lock::kGranted;
   const base::Micros began = base::now();
-  replay_.may_wait = has_credit();
-  replay_.expects_write = is_contended_ && replay_.may_wait;
   waited_ = 0;
-  if (!replay_.may_wait && read_was_refused_ && is_retry()) return refuse(Lock::kBusy);
+  if (must_give_up()) return refuse(Lock::kBusy);
+  replay_.may_wait = credit_ > 0;
+  replay_.expects_write = is_contended_ && replay_.may_wait;
   int rc = db_ == nullptr ? open() : SQLITE_OK;
   if (rc == SQLITE_OK) rc = lock_index(kShimRead, SQLITE_SHM_LOCK | SQLITE_SHM_SHARED);
   waited_ = base::now() - began;

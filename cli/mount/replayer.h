@@ -64,6 +64,8 @@ class Replayer {
   Lock refuse(Lock outcome);
   [[nodiscard]] bool is_retry() const;
   bool has_credit();
+  // The retry of a refused read, without credit. Brings the credit up to date.
+  bool must_give_up();
 
   MountedDatabase& database_;
   const MountedDatabase::Reads reads_;

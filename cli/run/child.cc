@@ -93,6 +93,25 @@ pid_t parent_of(pid_t process) {
   return name_end == std::string::npos ? 0 : static_cast<pid_t>(std::strtol(&line[name_end + 3], nullptr, 10));
 }
 
+// Each is "/proc/<number>".
+std::vector<std::string> folders_of_descendants() {
+  std::multimap<pid_t, pid_t> children;
+  for (const pid_t process : numbers_in("/proc")) children.emplace(parent_of(process), process);
+  std::vector<pid_t> parents = process_ids("self");
+  parents.resize(std::min<std::size_t>(parents.size(), 1));
+  std::vector<std::string> folders;
+  while (!parents.empty()) {
+    const auto [begin, end] = children.equal_range(parents.back());
+    parents.pop_back();
+    for (auto child = begin; child != end; ++child) {
+      parents.push_back(child->second);
+      folders.push_back("/proc/" + std::to_string(child->second));
+    }
+    children.erase(begin, end);
+  }
+  return folders;
+}
+
 }  // namespace
 
 std::optional<base::FileOwner> user_for_root(const std::string& data_dir) {
@@ -191,26 +210,27 @@ std::set<pid_t> own_children() {
 }
 
 std::set<std::string> programs_of_descendants() {
-  std::multimap<pid_t, pid_t> children;
-  for (const pid_t process : numbers_in("/proc")) children.emplace(parent_of(process), process);
-  std::vector<pid_t> parents = process_ids("self");
-  parents.resize(std::min<std::size_t>(parents.size(), 1));
   std::set<std::string> programs;
-  while (!parents.empty()) {
-    const auto [begin, end] = children.equal_range(parents.back());
-    parents.pop_back();
-    for (auto child = begin; child != end; ++child) {
-      parents.push_back(child->second);
-      std::error_code gone;
-      const auto program = std::filesystem::read_symlink("/proc/" + std::to_string(child->second) + "/exe", gone);
-      if (!gone) programs.insert(program.string());
-    }
-    children.erase(begin, end);
+  for (const std::string& process : folders_of_descendants()) {
+    std::error_code gone;
+    const auto program = std::filesystem::read_symlink(process + "/exe", gone);
+    if (!gone) programs.insert(program.string());
   }
   return programs;
 }
 
-// This process is a subreaper, so the children of each round come in the next.
+std::map<std::string, std::string> files_of_descendants() {
+  std::map<std::string, std::string> files;
+  for (const std::string& process : folders_of_descendants())
+    for (const int number : numbers_in((process + "/fd").c_str())) {
+      const std::string descriptor = process + "/fd/" + std::to_string(number);
+      std::error_code gone;
+      const std::string path = std::filesystem::read_symlink(descriptor, gone).string();
+      if (path.starts_with('/') && !path.ends_with(" (deleted)")) files.emplace(path, descriptor);
+    }
+  return files;
+}
+
 void kill_descendants(const std::set<pid_t>& spared) {
   for (bool found = true; found;) {
     std::vector<pid_t> killed;

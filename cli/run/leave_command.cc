@@ -29,8 +29,10 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
   const std::string place = mapped.place();
   const vfs::AtPath found = vfs::look_at(place);
   if (found != vfs::AtPath::kNothing && found != vfs::AtPath::kEmpty && !vfs::read_placeholder(place))
-    return base::make_error(base::Code::kExists,
-                            mapped.given + " is no placeholder, and stays as it is; move it away first");
+    return base::make_error(
+        base::Code::kExists,
+        mapped.given +
+            " is no placeholder, and stays as it is. To replace it with the data of the cluster, move it away first");
   const vfs::PathRecord record(data_dir);
   const bool is_known = mapped.is_named || record.has_path(mapped.name, place);
   if (const auto other = is_known ? std::nullopt : record.other_path(mapped.name, place))
@@ -73,9 +75,11 @@ base::Result<std::vector<MappedPath>> files_to_leave(const std::vector<MappedPat
     HQL_TRY(may_leave(mapped, data_dir));
     HQL_TRY(check_origin(mapped, data_dir));
     if (existing.count(mapped.name) == 0)
-      return base::make_error(base::Code::kNotFound, "the node of " + data_dir + " has no database " + mapped.name +
-                                                         "; the text in " + mapped.given +
-                                                         " names its database and node");
+      return base::make_error(base::Code::kNotFound,
+                              "the node of " + data_dir + " has no database " + mapped.name +
+                                  (vfs::look_at(mapped.path) == vfs::AtPath::kNothing
+                                       ? ", and there is no file " + mapped.given + "; check --db"
+                                       : "; the text in " + mapped.given + " names its database and node"));
   }
   if (files.empty())
     return base::make_error(base::Code::kNotFound,

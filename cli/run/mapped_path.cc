@@ -4,10 +4,8 @@
 #include <glob.h>
 
 #include <algorithm>
-#include <array>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <system_error>
 
 #include "base/os/file_owner.h"
@@ -15,6 +13,7 @@
 #include "base/text/json.h"
 #include "base/text/quoting.h"
 #include "cli/run/child.h"
+#include "cli/run/database_header.h"
 #include "pages/tx.h"
 #include "vfs/mapped/pattern.h"
 #include "vfs/mapped/placeholder.h"
@@ -58,16 +57,11 @@ MappedPath member_of(const MappedPath& mapped, const std::string& rest, const st
 
 // A folder may also have the program's other files. The copy of a placeholder is one of those, and SQLite cannot open it.
 bool is_database_file(const std::string& place, const std::string& database) {
-  constexpr std::uintmax_t kPageSizeMin = 512;
   if (vfs::look_at(place) != vfs::AtPath::kOther) {
     const auto origin = vfs::read_placeholder(place);
     return origin && origin->database == database;
   }
-  std::error_code irregular;
-  if (fs::file_size(place, irregular) % kPageSizeMin != 0 || irregular) return false;
-  std::array<char, sizeof "SQLite format 3"> start{};
-  std::ifstream(place).read(start.data(), start.size() - 1);
-  return std::string_view(start.data()) == "SQLite format 3";
+  return has_whole_pages(place) && !database_header(place).empty();
 }
 
 base::Result<MappedPath> parse_db(const std::string& value) {

@@ -487,10 +487,15 @@ base::Status PathGuard::check_one(const Guarded& guarded) {
   read_events();
   if (guarded.was_changed && !was_changed) return {};
   base::Status verdict = judge(guarded);
-  if (!verdict && (guarded.exists || guarded.has_placeholder) &&
-      make_folder(std::filesystem::path(guarded.place).parent_path()))
-    static_cast<void>(vfs::put_placeholder(guarded.place, AtPath::kPlaceholder, guarded.mapped.name, data_dir_));
-  return verdict;
+  if (verdict || (!guarded.exists && !guarded.has_placeholder)) return verdict;
+  const std::filesystem::path folder = std::filesystem::path(guarded.place).parent_path();
+  std::error_code missing;
+  const bool had_folder = std::filesystem::exists(folder, missing);
+  if (!make_folder(folder)) return verdict;
+  static_cast<void>(vfs::put_placeholder(guarded.place, AtPath::kPlaceholder, guarded.mapped.name, data_dir_));
+  if (had_folder) return verdict;
+  return base::make_error(verdict.error().code, verdict.error().message + ". The folder " + folder.string() +
+                                                    " was created again, with only the placeholder");
 }
 
 base::Status PathGuard::check() {

@@ -62,8 +62,7 @@ base::Status drop_database(const std::string& data_dir, const std::string& name)
 
 // One ordinary transaction, so open connections go on: the backup of an empty database.
 base::Status empty_database(const std::string& data_dir, const std::string& name, const ClusterLock* lock) {
-  HQL_ASSIGN(host, open_host());
-  HQL_TRY(ask_sql(host.get(), "SELECT hql_remote('unix:' || ?1, '{\"lazy\":true}')", data_dir));
+  HQL_ASSIGN(host, open_attached_host(data_dir));
   std::string uri = exec::uri_of(name, {});
   if (lock != nullptr)
     uri += "&fence=" + base::encode_percent(std::to_string(lock->fence().token) + ":" + lock->fence().lock);

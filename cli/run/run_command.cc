@@ -144,11 +144,9 @@ class Launch {
 
   // A connection of the launcher itself. Null: it must end.
   base::Connection attach() {
-    auto host = open_host();
-    const auto attached =
-        host ? ask_sql(host->get(), "SELECT hql_remote('unix:' || ?1, '{\"lazy\":true}')", data_dir_) : host.error();
-    if (attached) return std::move(*host);
-    supervisor_.fail(attached.error());
+    auto host = open_attached_host(data_dir_);
+    if (host) return std::move(*host);
+    supervisor_.fail(host.error());
     return nullptr;
   }
 
@@ -199,6 +197,12 @@ class Launch {
     say("importing " + mapped.given + " into the database " + mapped.name);
     const auto ended = supervisor_.run(words, own_environment(), lock, user_for_root(data_dir_));
     if (ended && ended->code == 0) return {};
+    if (ended ? ended->signal != 0 : lock != nullptr)
+      return base::make_error(
+          base::Code::kUnknownOutcome,
+          "the import of " + mapped.given + " was ended" +
+              (ended ? " by signal " + std::to_string(ended->signal) : ", because " + lock->why_ended()) +
+              ". The file stays where it is; start the launcher again");
     return base::make_error(
         base::Code::kExists,
         mapped.given + " stays where it is, and the program cannot use it. If the database " + mapped.name +
@@ -273,9 +277,10 @@ class Launch {
     for (const MappedPath& mapped : *files)
       if (parsed_.has("import") && !mapped.is_member && existing->count(mapped.name) == 0 &&
           vfs::look_at(mapped.path) == vfs::AtPath::kNothing)
-        say("there is no file " + mapped.given + " to import; the database " + mapped.name +
-            " begins empty, unless the program copies a template there. To wait for the file of another machine, give "
-            "--no-create");
+        say("there is no file " + mapped.given + " to import; the database " + mapped.name + " begins empty" +
+            (mount_ ? ". The program cannot copy a template to the mount; put that file there before the start"
+                    : ", unless the program copies a template there") +
+            ". To wait for the file of another machine, give --no-create");
     supervisor_.guard_paths(*existing);
     return !supervisor_.ending();
   }

@@ -3,8 +3,8 @@ import os
 import signal
 
 from harness import PATIENCE, prepared, read_proc, scenes, wait_until
-from mount.mounted import MOUNT, descendant, machines, start_python
-from run.launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, ask, finish, image, is_running, without_waits
+from mount.mounted import MOUNT, machines, start_python
+from run.launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, ask, descendant, finish, image, is_running, without_waits
 from support.mount import need_mount
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs", "sql_lines.c")
@@ -64,6 +64,28 @@ def wrong_path_is_reported(workspace):
         assert machine.run("sqlite3", "app.db", "PRAGMA user_version", options=[*MOUNT, "--db", "spare.db", "--init", "true"]).stderr == ""
         machine.start("cat", options=MOUNT)
         machine.wait_for_log(warning)
+
+
+def other_files_and_kept_locks_are_reported(workspace):
+    """The innocent program begins first, so its launcher has looked as often."""
+    plain, kept = "is open as a plain file", "has kept its read lock"
+    with machines(workspace, 3) as (_, (machine, innocent, _)):
+        machine.sql("CREATE TABLE t AS SELECT 1 AS x UNION SELECT 2")
+        innocent.write("text", "x" * 4096)
+        quiet = start_python(innocent)
+        for line in ("text, wal, idle, busy = open('text'), connect(), connect(), connect()",
+                     "[one(db, 'PRAGMA journal_mode = DELETE') for db in (idle, busy)]; one(idle, 'SELECT x FROM t')",
+                     "wal.execute('BEGIN'); one(wal, 'SELECT x FROM t')",
+                     "idle.executescript('CREATE TEMP TABLE u AS SELECT zeroblob(9000000)')"):
+            assert ask(quiet, line) == "ok", line
+        program = start_python(machine)
+        for line in ("a, b, db = connect('wal.db'), connect('journal.db'), connect()",
+                     "a.executescript('PRAGMA journal_mode = WAL;CREATE TABLE t(x)'); b.execute('CREATE TABLE t(x)')",
+                     "db.executescript('PRAGMA journal_mode = DELETE;PRAGMA locking_mode = EXCLUSIVE;SELECT * FROM t')"):
+            assert ask(program, line) == "ok", line
+        wait_until(lambda: ask(quiet, "one(busy, 'SELECT x FROM t')") == "1" and kept in machine.log(), "the warning", 4 * PATIENCE)
+        assert [machine.log().count(f"{machine.path(name)} {plain}") for name in ("wal.db", "journal.db")] == [1, 1]
+        assert machine.log().count(plain) == 2 and plain not in innocent.log() and kept not in innocent.log()
 
 
 def kills_leave_no_mount(workspace):
@@ -135,4 +157,5 @@ def message_names_what_is_missing(workspace):
 
 SCENES = scenes(*prepared(need_mount, kills_leave_no_mount),
                 slow=prepared(need_mount, options_work_with_a_static_program, launcher_ends_as_its_program, runs_without_root,
-                              only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing, wrong_path_is_reported))
+                              only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing, wrong_path_is_reported,
+                              other_files_and_kept_locks_are_reported))

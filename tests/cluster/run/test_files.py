@@ -196,7 +196,7 @@ def backups_by_file_copy(workspace):
             assert "has not changed the database" in python(machine, f"{use}{restore}; {use}").stderr, restore
         for restore in "os.remove('app.db')", "os.rename('app.db', 'backups/old')", "open('app.db', 'w').close()":
             said = python(machine, f"{use}{restore}; {use}", code=1).stderr
-            assert "was deleted" in said and "is unchanged" in said and machine.is_placeholder(), (restore, said)
+            assert "was deleted" in said and "is unchanged" in said and "created again" not in said and machine.is_placeholder(), (restore, said)
         python(machine, "os.utime('app.db'); os.chmod('app.db', 0o600); " + use)
         python(machine, "sql('app.db', \"VACUUM INTO 'real.db'; DELETE FROM t\"); sqlite3.connect('real.db').backup(sqlite3.connect('app.db'))")
         assert machine.sql("SELECT * FROM t") == ["1"]
@@ -258,7 +258,8 @@ def resets_are_no_deployments(workspace):
                 machine.call("sh", "-ec", reset)
                 machine.run("true", db=SITE)
             assert finish(launcher) == 1, reset
-        assert "was deleted" in machine.run("rm", "-r", "site/data", db=SITE, code=1).stderr
+        said = machine.run("rm", "-r", "site/data", db=SITE, code=1).stderr
+        assert "was deleted" in said and "site/data was created again" in said, said
         machine.sql("CREATE TABLE other(x)", db="other.db")
         assert "replaced by the placeholder of other.db" in machine.run("cp", "other.db", SITE, db=SITE, code=1).stderr
 

@@ -1,10 +1,11 @@
 """What stands at a mapped path: --import, `hiqlite leave`, the guard, and the same rules for hql_default_vfs(). The stock shell is the judge."""
 import os
 import shutil
+import signal
 import sqlite3
 import stat
 
-from launching import PYTHON, Machine, ask, finish
+from launching import PYTHON, Machine, ask, descendant, finish
 
 # isort: split
 from harness import EXTENSION, STEADY, Cluster, scenes, wait_until
@@ -58,6 +59,23 @@ def import_of_files_in_use(workspace):
         machine.write("text.db", "no database\n" * 100)
         assert "not a database" in machine.run("true", db="text.db", options=["--import"], code=1).stderr
         assert machine.text("text.db") == "no database\n" * 100
+
+
+def ended_import_names_the_cause(workspace):
+    """A writer of the empty database holds the import up."""
+    cluster = Cluster(workspace, 1, STEADY).start().wait_healthy()
+    with Machine(workspace, "writer", cluster.servers[0]) as other, Machine(workspace, "importer", cluster.servers[0]) as machine:
+        machine.call("sqlite3", "app.db", "CREATE TABLE t AS SELECT 7")
+        writer, shared = other.start_sql(), "app.db=app.db"
+        assert ask(writer, "BEGIN IMMEDIATE") == "[]"
+        for name, cause in ("hql-watchdog", "was ended, because its watchdog was killed"), ("hiqlite", "was ended by signal 9"):
+            launcher = machine.start("true", db=shared, options=["--import"])
+            watchdog = wait_until(lambda pid=launcher.pid: descendant(pid, "hql-watchdog"), "the watchdog")
+            importer = wait_until(lambda pid=watchdog: descendant(pid, "hiqlite"), "the import")
+            os.kill(importer if name == "hiqlite" else watchdog, signal.SIGKILL)
+            assert finish(launcher) != 0 and cause in machine.log() and "HQL_EXISTS" not in machine.log()
+        assert finish(writer) == 0
+        assert machine.sql("SELECT * FROM t", db=shared, options=["--import"]) == ["7"]
 
 
 def import_on_all_nodes_at_once(workspace):
@@ -178,10 +196,10 @@ def leave_beside_a_running_cluster(workspace):
         one.sql("CREATE TABLE t(x); INSERT INTO t VALUES ('last')")
         two.hiqlite("leave", "--db", "app.db")
         assert two.call("sqlite3", "app.db", "SELECT * FROM t").stdout == "last\n"
-        assert "has no database" in two.hiqlite("leave", "--db", "none.db", code=1).stderr and not os.path.exists(two.path("none.db"))
+        assert "there is no file none.db" in two.hiqlite("leave", "--db", "none.db", code=1).stderr and not os.path.exists(two.path("none.db"))
         cluster.stop()
         assert "hiqlite serve" in one.hiqlite("leave", "--db", "app.db", code=7).stderr and one.is_placeholder()
 
 
 SCENES = scenes(import_and_leave, import_of_files_in_use, guard, one_name_for_two_paths, placeholder_of_another_database, switched_link, default_vfs,
-                slow=(import_on_all_nodes_at_once, path_exists_when_its_database_does, leave_beside_a_running_cluster))
+                slow=(ended_import_names_the_cause, import_on_all_nodes_at_once, path_exists_when_its_database_does, leave_beside_a_running_cluster))
