@@ -7,6 +7,7 @@
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/wait.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <array>
@@ -31,6 +32,18 @@ constexpr long kTraceOptions =
 constexpr int kSystemCallStop = SIGTRAP | 0x80;
 constexpr long kPendingByte = 0x40000000;  // SQLite locks it before each first read (os.h)
 
+// PTRACE_GET_SYSCALL_INFO and its answer at the entry of a call. The headers of glibc before 2.31 lack them.
+constexpr long kGetCall = 0x420e;
+constexpr std::uint8_t kCallEntry = 1;
+struct TracedCall {
+  std::uint8_t op;
+  std::uint32_t architecture;
+  std::uint64_t instruction_pointer;
+  std::uint64_t stack_pointer;
+  std::uint64_t number;
+  std::array<std::uint64_t, 6> arguments;
+};
+
 [[noreturn]] void run_traced(std::vector<std::string>& words, std::vector<std::string>& environment, int tracer) {
   ::prctl(PR_SET_PDEATHSIG, SIGTERM);
   if (char go = 0; ::read(tracer, &go, 1) != 1) ::_exit(1);
@@ -53,9 +66,9 @@ constexpr long kPendingByte = 0x40000000;  // SQLite locks it before each first 
 }
 
 // The descriptor that the call reads, or locks as SQLite does. Negative: none.
-int descriptor_of(pid_t thread, const __ptrace_syscall_info& call) {
-  const auto& arguments = call.entry.args;
-  switch (call.entry.nr) {
+int descriptor_of(pid_t thread, const TracedCall& call) {
+  const auto& arguments = call.arguments;
+  switch (call.number) {
     case SYS_read:
     case SYS_readv:
     case SYS_pread64:
@@ -124,10 +137,10 @@ std::optional<FileUse> FileTracer::resume(pid_t thread, int status) {
 }
 
 std::optional<FileUse> FileTracer::inspect_call(pid_t thread) {
-  __ptrace_syscall_info call{};
-  if (::ptrace(PTRACE_GET_SYSCALL_INFO, thread, sizeof call, &call) < 0 && errno == EIO)
+  TracedCall call{};
+  if (::syscall(SYS_ptrace, kGetCall, long{thread}, sizeof call, &call) < 0 && errno == EIO)
     gap_ = "tracing needs Linux 5.3 or newer";
-  const int fd = call.op == PTRACE_SYSCALL_INFO_ENTRY ? descriptor_of(thread, call) : -1;
+  const int fd = call.op == kCallEntry ? descriptor_of(thread, call) : -1;
   if (fd < 0) return std::nullopt;
   const std::string process = "/proc/" + std::to_string(thread);
   std::error_code error;
@@ -137,8 +150,8 @@ std::optional<FileUse> FileTracer::inspect_call(pid_t thread) {
   if (!path.starts_with('/') || is_marked(process + "/fdinfo/" + std::to_string(fd))) return std::nullopt;
   const std::filesystem::path program = std::filesystem::read_symlink(process + "/exe", error);
   // The stock shell reads the header, and goes on whatever it finds. Its SQLite uses pread().
-  if (error || (call.entry.nr == SYS_read && program.filename() == "sqlite3")) return std::nullopt;
-  return FileUse{program.string(), path, call.entry.nr == SYS_fcntl};
+  if (error || (call.number == SYS_read && program.filename() == "sqlite3")) return std::nullopt;
+  return FileUse{program.string(), path, call.number == SYS_fcntl};
 }
 
 }  // namespace cli
