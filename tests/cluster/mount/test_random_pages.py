@@ -197,7 +197,8 @@ class Run:
         self.run(own, f"PRAGMA auto_vacuum = {self.rng.choice(AUTO_VACUUMS)}", "VACUUM")
 
     def checkpoint(self, own, _):
-        results = self.each("run", own, f"PRAGMA wal_checkpoint({self.rng.choice(('PASSIVE', 'FULL', 'RESTART', 'TRUNCATE'))})")
+        """Without `main`, SQLite finds its own temporary database locked when it has just changed to WAL mode."""
+        results = self.each("run", own, f"PRAGMA main.wal_checkpoint({self.rng.choice(('PASSIVE', 'FULL', 'RESTART', 'TRUNCATE'))})")
         assert [result[0][0] for result in results] == [0, 0], results
 
     def copy(self, own, _):
