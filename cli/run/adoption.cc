@@ -203,15 +203,25 @@ base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const Mapped
                               config_option(parsed) + " --db " + mapped.name + " FILE");
 }
 
-base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import) {
+base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import,
+                   const WithNode& with_node) {
   if (vfs::look_at(mapped.path) != AtPath::kOther) return {};
   HQL_TRY(check_links(mapped, data_dir));
   HQL_TRY(check_unused(mapped));
   HQL_TRY(settle(mapped));
   HQL_ASSIGN(hash, hash_of(mapped.place()));
-  HQL_ASSIGN(id, id_of_database(data_dir, mapped.name));
-  HQL_ASSIGN(known, id.empty() ? std::string() : ask_sql(host, "SELECT hql_counter_get(?1)", kHashCounter + id));
-  if (known != hash) {
+  std::string id;
+  std::string known;
+  const auto look_up = [&]() -> base::Status {
+    HQL_ASSIGN(found, id_of_database(data_dir, mapped.name));
+    id = found;
+    HQL_ASSIGN(counter, id.empty() ? std::string() : ask_sql(host, "SELECT hql_counter_get(?1)", kHashCounter + id));
+    known = counter;
+    return {};
+  };
+  HQL_TRY(with_node(look_up));
+  const bool was_imported = known == hash;
+  if (!was_imported) {
     HQL_TRY(run_import());
     HQL_TRY(check_unused(mapped));
     HQL_ASSIGN(after, hash_of(mapped.place()));
@@ -220,16 +230,15 @@ base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& d
                                                      " was changed during its import; stop the program that "
                                                      "writes it, drop the database " +
                                                      mapped.name + ", and import it again");
-    HQL_ASSIGN(new_id, id_of_database(data_dir, mapped.name));
-    if (new_id.empty())
+    HQL_TRY(with_node(look_up));
+    if (id.empty())
       return base::make_error(base::Code::kDropped, "the database " + mapped.name + " was dropped during its import; " +
                                                         mapped.given + " stays where it is");
-    id = new_id;
-    HQL_TRY(set_counter(host, kHashCounter + id, hash));
+    HQL_TRY(with_node([&] { return set_counter(host, kHashCounter + id, hash); }));
   }
-  if (mapped.is_member) HQL_TRY(set_counter(host, kImportedCounter + mapped.name, id));
+  if (mapped.is_member) HQL_TRY(with_node([&] { return set_counter(host, kImportedCounter + mapped.name, id); }));
   HQL_ASSIGN(aside, put_aside(mapped, data_dir));
-  say(mapped.given + (known == hash ? " was imported before, so the database stays as it is" : " is now replicated") +
+  say(mapped.given + (was_imported ? " was imported before, so the database stays as it is" : " is now replicated") +
       "; the original is " + aside);
   return {};
 }

@@ -31,8 +31,11 @@ base::Status check_not_dropped(const Parsed& parsed, sqlite3* host, const Mapped
 
 // Runs `hiqlite import` for the file.
 using RunImport = std::function<base::Status()>;
+// Runs a step that asks the node, and again when the node has restarted or has lacked a quorum meanwhile.
+using WithNode = std::function<base::Status(const std::function<base::Status()>& step)>;
 // Imports the SQLite file at the path, unless the same bytes were imported before, and renames it. Only one launcher of the cluster at a time.
 // `host`: has the extension, which is attached to the node. After an error the file is where it was. kBusy: a process has it open.
-base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import);
+base::Status adopt(sqlite3* host, const MappedPath& mapped, const std::string& data_dir, const RunImport& run_import,
+                   const WithNode& with_node);
 
 }  // namespace cli

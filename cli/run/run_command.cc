@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <array>
 #include <cstdlib>
 #include <filesystem>
 #include <list>
@@ -142,6 +143,24 @@ class Launch {
     return !supervisor_.ending();
   }
 
+  // A service may take the node over at any time. So `step` runs again when a node answers, and must be repeatable.
+  base::Status with_node(const std::function<base::Status()>& step) {
+    using base::Code;
+    constexpr std::array kPassing = {Code::kNotStarted, Code::kStopped,         Code::kUnknownOutcome,
+                                     Code::kNoQuorum,   Code::kWaitingForNodes, Code::kTimeout};
+    for (;;) {
+      base::Status status = step();
+      if (status || std::find(kPassing.begin(), kPassing.end(), status.error().code) == kPassing.end() || !await_node())
+        return status;
+    }
+  }
+
+  // Waits for no import. Nothing: the launcher must end.
+  std::optional<Names> await_node() {
+    return supervisor_.await_quorum(
+        [data_dir = data_dir_, paths = paths_] { return existing_of(data_dir, paths, vfs::Purpose::kImport); });
+  }
+
   // A connection of the launcher itself. Null: it must end.
   base::Connection attach() {
     auto host = open_attached_host(data_dir_);
@@ -221,7 +240,9 @@ class Launch {
     return host != nullptr && std::all_of(files.begin(), files.end(), [&](const MappedPath& mapped) {
              if (is_plain_file(mapped) && ++done % kFilesInProgress == 0)
                say("file " + std::to_string(done) + " of " + std::to_string(count));
-             return succeeds(adopt(host.get(), mapped, data_dir_, [&] { return run_import(mapped, lock.get()); }));
+             return succeeds(adopt(
+                 host.get(), mapped, data_dir_, [&] { return run_import(mapped, lock.get()); },
+                 [this](const auto& step) { return with_node(step); }));
            });
   }
 
@@ -231,9 +252,11 @@ class Launch {
     Names absent;
     for (const MappedPath& mapped : files) {
       const bool exists = existing.contains(mapped.name);
-      if (host == nullptr || !succeeds(check_placeholder(parsed_, mapped, data_dir_, exists)) ||
-          !succeeds(check_not_dropped(parsed_, host.get(), mapped, data_dir_)))
-        return false;
+      const auto check = [&]() -> base::Status {
+        HQL_TRY(check_placeholder(parsed_, mapped, data_dir_, exists));
+        return check_not_dropped(parsed_, host.get(), mapped, data_dir_);
+      };
+      if (host == nullptr || !succeeds(with_node(check))) return false;
       if (!exists) absent.insert(mapped.name);
     }
     const auto announced = supervisor_.await_quorum([data_dir = data_dir_, absent]() -> base::Result<Names> {
@@ -254,8 +277,7 @@ class Launch {
     const bool awaits_directory =
         parsed_.has("attach") && ::access((data_dir_ + "/" + server::kOwner).c_str(), F_OK) != 0;
     if (!awaits_directory && !(succeeds(server::make_data_dir(data_dir_)) && succeeds(importer.set()))) return false;
-    const auto existing = supervisor_.await_quorum(
-        [data_dir = data_dir_, paths = paths_] { return existing_of(data_dir, paths, vfs::Purpose::kImport); });
+    const auto existing = await_node();
     if (!existing || !announce(*files, *existing)) return false;
     importer.clear();
     return import_files(*files);
@@ -272,7 +294,9 @@ class Launch {
     const auto files = files_of(paths_, *existing);
     if (!files) return succeeds(files.error());
     for (const MappedPath& mapped : *files)
-      if (!succeeds(check_placeholder(parsed_, mapped, data_dir_, existing->count(mapped.name) != 0))) return false;
+      if (!succeeds(with_node(
+              [&] { return check_placeholder(parsed_, mapped, data_dir_, existing->contains(mapped.name)); })))
+        return false;
     if (!succeeds(renew_copies(parsed_, *files, *existing, data_dir_))) return false;
     for (const MappedPath& mapped : *files)
       if (parsed_.has("import") && !mapped.is_member && existing->count(mapped.name) == 0 &&

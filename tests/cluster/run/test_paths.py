@@ -5,7 +5,7 @@ import signal
 import sqlite3
 import stat
 
-from launching import PYTHON, Machine, ask, descendant, finish
+from launching import PYTHON, Machine, ask, descendant, finish, is_running
 
 # isort: split
 from harness import EXTENSION, STEADY, Cluster, scenes, wait_until
@@ -76,6 +76,27 @@ def ended_import_names_the_cause(workspace):
             assert finish(launcher) != 0 and cause in machine.log() and "HQL_EXISTS" not in machine.log()
         assert finish(writer) == 0
         assert machine.sql("SELECT * FROM t", db=shared, options=["--import"]) == ["7"]
+
+
+def node_restarts_behind_the_import(workspace):
+    """The launcher is paused until its import has ended. Then it finds no node, as when a service takes the node over."""
+    cluster = Cluster(workspace, 1, STEADY).start().wait_healthy()
+    (server,) = cluster.servers
+    with Machine(workspace, "writer", server) as other, Machine(workspace, "importer", server) as machine:
+        machine.call("sqlite3", "app.db", "CREATE TABLE t AS SELECT 7")
+        writer = other.start_sql(options=["--attach"])
+        assert ask(writer, "BEGIN IMMEDIATE") == "[]"
+        launcher = machine.start("sqlite3", "app.db", "SELECT * FROM t", db="app.db=app.db", options=["--attach", "--import", "--lease-ms", "60000"])
+        watchdog = wait_until(lambda: descendant(launcher.pid, "hql-watchdog"), "the watchdog")
+        wait_until(lambda: descendant(watchdog, "hiqlite"), "the import")
+        launcher.send_signal(signal.SIGSTOP)
+        assert finish(writer) == 0
+        wait_until(lambda: not is_running(watchdog), "the end of the import")
+        server.stop()
+        launcher.send_signal(signal.SIGCONT)
+        wait_until(lambda: launcher.poll() is not None or "no node runs" in machine.log(), "the launcher to miss its node")
+        server.start()
+        assert finish(launcher) == 0 and launcher.stdout.read() == "7\n" and machine.is_placeholder()
 
 
 def import_on_all_nodes_at_once(workspace):
@@ -202,4 +223,5 @@ def leave_beside_a_running_cluster(workspace):
 
 
 SCENES = scenes(import_and_leave, import_of_files_in_use, guard, one_name_for_two_paths, placeholder_of_another_database, switched_link, default_vfs,
-                slow=(ended_import_names_the_cause, import_on_all_nodes_at_once, path_exists_when_its_database_does, leave_beside_a_running_cluster))
+                slow=(ended_import_names_the_cause, node_restarts_behind_the_import, import_on_all_nodes_at_once,
+                      path_exists_when_its_database_does, leave_beside_a_running_cluster))
