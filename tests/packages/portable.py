@@ -175,8 +175,8 @@ def this_system(folder):
     # scripts/carry.py has changed the core. Another copy must still find its token (ext/loader/single_copy.cc).
     both = attempt(["sqlite3", ":memory:", ".load lib/libhiqlite", f".load {ROOT}/build/release/lib/libhiqlite"], folder)
     assert "another copy" in both.stderr, both
-    run([sys.executable, "-m", "pytest", "tests/cluster/members/test_three_nodes.py", "tests/cluster/sql/test_write_anywhere.py"], ROOT,
-        HQL_BUILD=folder)
+    run([sys.executable, "-m", "pytest", "tests/cluster/members/test_three_nodes.py", "tests/cluster/sql/test_write_anywhere.py",
+         "tests/cluster/run/test_check.py"], ROOT, HQL_BUILD=folder)
 
 
 def make_packages():
