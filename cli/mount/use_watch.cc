@@ -36,11 +36,11 @@ UseWatch::UseWatch(Folders& folders, const std::vector<std::string>& own_folders
 
 void UseWatch::look_after(base::Micros pause) {
   lane_->post_at(base::now() + pause, [this, pause] {
+    warn_of_plain_files();
     for (const MountedDatabase* const database : folders_.with_read_lock_since(base::now() - kReadLockMax))
       database->tell(
           "a connection with a rollback journal has kept its read lock for over 10 s, and sees no commit since then. "
           "End its read, and use locking_mode=NORMAL");
-    warn_of_plain_files();
     look_after(std::min(2 * pause, kPauseMax));
   });
 }

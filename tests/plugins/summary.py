@@ -14,6 +14,8 @@ def notes_on_mounts(skipped):
 
 
 def pytest_terminal_summary(terminalreporter):
+    if hasattr(terminalreporter.config, "workerinput"):  # the controller of xdist has the reports of all workers
+        return
     stats, write = terminalreporter.stats, terminalreporter.write_line
     facts = {report.nodeid: dict(report.user_properties) for reports in stats.values() for report in reports
              if getattr(report, "user_properties", None)}

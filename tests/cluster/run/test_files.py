@@ -258,8 +258,8 @@ def resets_are_no_deployments(workspace):
                 machine.call("sh", "-ec", reset)
                 machine.run("true", db=SITE)
             assert finish(launcher) == 1, reset
-        said = machine.run("rm", "-r", "site/data", db=SITE, code=1).stderr
-        assert "was deleted" in said and "site/data was created again" in said, said
+        assert "was deleted" in machine.run("rm", "-r", "site/data", db=SITE, code=1).stderr
+        assert "site/data was created again" in machine.run("sh", "-c", "mv site/data site/moved; tail -f /dev/null", db=SITE, code=1).stderr
         machine.sql("CREATE TABLE other(x)", db="other.db")
         assert "replaced by the placeholder of other.db" in machine.run("cp", "other.db", SITE, db=SITE, code=1).stderr
 
