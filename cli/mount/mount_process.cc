@@ -69,7 +69,7 @@ class MountProcess {
     host_ = std::move(host);
     HQL_TRY(serve_files(mounts_.device(), folders_, [this](pid_t thread) { note_lost_write(thread); }));
     is_serving_ = true;
-    watch_.emplace(folders_, std::vector{point, settings_.data_dir});
+    watch_.emplace(folders_, point, settings_.data_dir);
     for (const base::Micros began = base::now();;) {
       std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {changes.get(), POLLPRI, 0}}};
       ::poll(waiting.data(), waiting.size(), kLookEveryMs);

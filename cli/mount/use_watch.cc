@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <string_view>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/quoting.h"
@@ -13,6 +14,8 @@
 
 namespace cli::mount {
 namespace {
+
+namespace fs = std::filesystem;
 
 constexpr base::Micros kFirstPause = base::kSecond / 2;
 constexpr base::Micros kPauseMax = 60 * base::kSecond;
@@ -24,13 +27,19 @@ bool is_quiet() {
   return level != nullptr && (std::string_view(level) == "error" || std::string_view(level) == "off");
 }
 
+// By inode, because a bind mount gives a folder a second name.
+bool is_within(fs::path path, const std::string& folder) {
+  for (std::error_code missing; path.has_relative_path(); path = path.parent_path())
+    if (fs::equivalent(path, folder, missing)) return true;
+  return false;
+}
+
 }  // namespace
 
-UseWatch::UseWatch(Folders& folders, const std::vector<std::string>& own_folders) : folders_(folders) {
-  for (const std::string& folder : own_folders) {
-    std::error_code missing;
-    own_prefixes_.push_back((std::filesystem::weakly_canonical(folder, missing) / "").string());
-  }
+UseWatch::UseWatch(Folders& folders, const std::string& mount_point, std::string data_dir)
+    : folders_(folders), data_dir_(std::move(data_dir)) {
+  std::error_code missing;
+  mount_prefix_ = fs::weakly_canonical(mount_point, missing).string() + "/";
   if (!is_quiet()) look_after(kFirstPause);
 }
 
@@ -45,13 +54,18 @@ void UseWatch::look_after(base::Micros pause) {
   });
 }
 
+// It must not open a file of the node, because the close would end this process's locks on that file.
+bool UseWatch::is_plain_database(const std::string& path) const {
+  std::error_code missing;
+  return !path.starts_with(mount_prefix_) && !fs::is_symlink(path, missing) && has_whole_pages(path) &&
+         !is_within(path, data_dir_) && !database_header(path).empty();
+}
+
 // As the preload library does at each open. Deno has files of its own in ~/.cache.
 void UseWatch::warn_of_plain_files() {
-  for (const auto& [path, descriptor] : files_of_descendants()) {
-    const auto has_it = [&path = path](const std::string& prefix) { return path.starts_with(prefix); };
+  for (const std::string& path : files_of_descendants()) {
     if (plain_files_.size() == kPlainFilesMax || plain_files_.contains(path) ||
-        path.find("/.cache/") != std::string::npos || std::any_of(own_prefixes_.begin(), own_prefixes_.end(), has_it) ||
-        !has_whole_pages(descriptor) || database_header(descriptor).empty())
+        path.find("/.cache/") != std::string::npos || !is_plain_database(path))
       continue;
     plain_files_.insert(path);
     say(path + " is open as a plain file, which is not replicated; `hiqlite run --db " + base::shell_word(path) +

@@ -5,7 +5,6 @@
 #include <memory>
 #include <set>
 #include <string>
-#include <vector>
 
 #include "base/lane.h"
 #include "cli/mount/folders.h"
@@ -14,15 +13,16 @@ namespace cli::mount {
 
 class UseWatch {
  public:
-  // `own_folders`: those of the mount and of the node, whose files are replicated.
-  UseWatch(Folders& folders, const std::vector<std::string>& own_folders);
+  UseWatch(Folders& folders, const std::string& mount_point, std::string data_dir);
 
  private:
   void look_after(base::Micros pause);
+  [[nodiscard]] bool is_plain_database(const std::string& path) const;
   void warn_of_plain_files();
 
   Folders& folders_;
-  std::vector<std::string> own_prefixes_;
+  const std::string data_dir_;
+  std::string mount_prefix_;
   std::set<std::string> plain_files_;  // those that have had their warning
   const std::unique_ptr<base::ThreadLane> lane_ = base::ThreadLane::start("hql-use-watch");
 };

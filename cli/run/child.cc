@@ -219,14 +219,14 @@ std::set<std::string> programs_of_descendants() {
   return programs;
 }
 
-std::map<std::string, std::string> files_of_descendants() {
-  std::map<std::string, std::string> files;
+std::set<std::string> files_of_descendants() {
+  std::set<std::string> files;
   for (const std::string& process : folders_of_descendants())
     for (const int number : numbers_in((process + "/fd").c_str())) {
       const std::string descriptor = process + "/fd/" + std::to_string(number);
       std::error_code gone;
       const std::string path = std::filesystem::read_symlink(descriptor, gone).string();
-      if (path.starts_with('/') && !path.ends_with(" (deleted)")) files.emplace(path, descriptor);
+      if (path.starts_with('/') && !path.ends_with(" (deleted)")) files.insert(path);
     }
   return files;
 }

@@ -4,7 +4,6 @@
 #include <sys/types.h>
 
 #include <cstdint>
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -55,8 +54,8 @@ std::string own_program();
 std::set<pid_t> own_children();
 // The executables of all descendants.
 std::set<std::string> programs_of_descendants();
-// The files that descendants have open: a link in /proc, by the path. Any thread.
-std::map<std::string, std::string> files_of_descendants();
+// The files that descendants have open, by their resolved paths. Any thread.
+std::set<std::string> files_of_descendants();
 // Kills all descendants but `spared` and theirs, and waits for them.
 void kill_descendants(const std::set<pid_t>& spared);
 

@@ -75,6 +75,7 @@ def other_files_and_kept_locks_are_reported(workspace):
         quiet = start_python(innocent)
         for line in ("text, wal, idle, busy = open('text'), connect(), connect(), connect()",
                      "[one(db, 'PRAGMA journal_mode = DELETE') for db in (idle, busy)]; one(idle, 'SELECT x FROM t')",
+                     f"of_node = open({innocent.server.file('app.db')!r})",
                      "wal.execute('BEGIN'); one(wal, 'SELECT x FROM t')",
                      "idle.executescript('CREATE TEMP TABLE u AS SELECT zeroblob(9000000)')"):
             assert ask(quiet, line) == "ok", line
