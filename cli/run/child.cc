@@ -231,6 +231,7 @@ std::set<std::string> files_of_descendants() {
   return files;
 }
 
+// This process is a subreaper, so the children of each round come in the next.
 void kill_descendants(const std::set<pid_t>& spared) {
   for (bool found = true; found;) {
     std::vector<pid_t> killed;
