@@ -103,11 +103,11 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
 
 void Core::State::note_leader(Member from) {
   leader_gone = false;
-  early_campaigns = 0;
+  const bool was_shortened = std::exchange(early_campaigns, 0) > 0;
   const bool has_backed_off = std::exchange(failed_campaigns, 0) > 1 && election_timeout >= 2 * options.election_ticks;
   if (role != Role::kFollower || leader != from)
     become_follower(hard.term, from);
-  else if (has_backed_off)
+  else if (has_backed_off || was_shortened)
     reset_election_timer();
   election_elapsed = 0;
 }
