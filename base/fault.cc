@@ -41,6 +41,7 @@ const std::vector<FaultPointInfo>& table() {
       {"image.publish", "the frames are written, the wal-index header is not yet"},
       {"driver.take",
        "what the consensus core wants done is being done: its messages are on their way, its entries are not"},
+      {"upkeep.idle", "the idle timers of the log and the databases advance; an error restarts them"},
       {"exec.batch", "the requests of a batch have run, their transaction is open"},
       {"shim.fields", "a write on pending pages needs the private fields of SQLite; with a fault they are not found"},
       {"shim.spill", "a page of a large transaction is written to the file of its private WAL"},

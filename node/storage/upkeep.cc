@@ -5,6 +5,7 @@
 #include <memory>
 #include <utility>
 
+#include "base/fault.h"
 #include "base/planted_bug.h"
 
 namespace node {
@@ -53,6 +54,7 @@ void Upkeep::tick() {
     changed_at_ = site_.now();
     sealed_ = false;
   }
+  if (HQL_FAULT_POINT("upkeep.idle")) changed_at_ = site_.now();
   seal_when_idle(site_.now() - changed_at_);
   // A node that replays its log is not idle, although the log does not grow.
   const std::uint64_t published = databases_.applying().published();

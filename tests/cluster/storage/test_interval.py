@@ -7,10 +7,10 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE_MS, STEADY, Cluster, Server, read_plain, scaled, scenes, wait_until  # noqa: E402
+from harness import PATIENCE_MS, Cluster, Server, read_plain, scaled, scenes, wait_until  # noqa: E402
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
-NEVER = 'log_sync = "interval_60000"\n'  # nothing is synced by itself while a test runs
+NEVER = 'log_sync = "interval_60000"\n'
+NEVER_IDLE = {"HQL_FAULT": "upkeep.idle:eio"}  # a node syncs its log when it has had no write for a moment
 
 
 def ids(server):
@@ -34,18 +34,8 @@ class Writer:
             self.acknowledged.append(row)
             row += 1
 
-    def pause_with_unsynced_rows(self, server):
-        """A node that gets no write for a second syncs its log. So this looks at the log while the node cannot change it."""
-        def paused():
-            count = len(self.acknowledged) + 10
-            wait_until(lambda: len(self.acknowledged) >= count, "more acknowledged rows")
-            wait_until(lambda: len(ids(server)) >= count, "these rows in the database")
-            server.pause()
-            if len(unsynced_batches(server)) >= 8:
-                return True
-            server.go_on()
-            return False
-        wait_until(paused, "a log whose end is not synced")
+    def wait_for_rows_in(self, server):
+        wait_until(lambda: len(self.acknowledged) >= 10 and len(ids(server)) >= 10, "ten rows in the database")
 
     def kill_after(self, count, servers):
         """Kills while it writes: what was acknowledged last is a moment old."""
@@ -59,7 +49,7 @@ class Writer:
 
 
 def everybody_killed(workspace):
-    cluster = Cluster(workspace, 3, FAST + 'log_sync = "interval_200"\n').start()
+    cluster = Cluster(workspace, 3, 'log_sync = "interval_200"\n').start()
     try:
         cluster.wait_healthy()
         status = cluster.servers[0].status()
@@ -110,14 +100,14 @@ def lose_the_end(server):
 
 
 def member_without_the_end_of_its_log(workspace):
-    cluster = Cluster(workspace, 3, STEADY + NEVER).start()
+    cluster = Cluster(workspace, 3, NEVER).start(**NEVER_IDLE)
     try:
         cluster.wait_healthy()
         cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
         cluster.wait_equal()
         victim = cluster.followers()[0]
         writer = Writer(cluster.leader())
-        writer.pause_with_unsynced_rows(victim)
+        writer.wait_for_rows_in(victim)
         writer.kill_after(1, [victim])
         before = ids(victim)
         assert lose_the_end(victim) > 3
@@ -147,12 +137,12 @@ def alone_without_the_end_of_its_log(workspace):
     config = os.path.join(workspace.path, "node.toml")
     with open(config, "w") as file:
         file.write(f'data_dir = "{workspace.path}/data"\n{NEVER}')
-    server = Server(config, workspace.path + "/data", 1).start()
+    server = Server(config, workspace.path + "/data", 1).start(**NEVER_IDLE)
     try:
         server.run("status", "--wait", "healthy")
         server.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v)")
         writer = Writer(server)
-        writer.pause_with_unsynced_rows(server)
+        writer.wait_for_rows_in(server)
         writer.kill_after(1, [server])
         before = ids(server)
         assert lose_the_end(server) > 3
