@@ -13,15 +13,11 @@
 #include "cache/counters.h"
 #include "cache/joined.h"
 #include "cache/locks.h"
+#include "cache/results.h"
 #include "cache/topics.h"
 #include "cache/withheld.h"
 
 namespace cache {
-
-struct Applied {
-  std::uint64_t number = 0;  // the number of the command; for a place in a lock's queue it is also the ticket
-  base::Result<Value> answer = Value{};
-};
 
 // The commands of one transaction that the state has refused.
 struct Failed {

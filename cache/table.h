@@ -14,18 +14,9 @@
 #include "base/ids.h"
 #include "base/mutex.h"
 #include "base/value.h"
+#include "cache/results.h"
 
 namespace cache {
-
-struct Entry {
-  std::string cache;  // empty: the entry is a counter
-  std::string key;
-  base::Value value;
-  base::Micros expires = 0;  // replicated time (R17); 0: never
-  std::uint64_t number = 0;  // of the command that wrote it: different for every entry
-  base::Index changed;       // the log entry that wrote it
-};
-using SharedEntry = std::shared_ptr<const Entry>;  // shared by the table, its snapshots, the order of age, and readers
 
 class Table {
  public:

@@ -12,16 +12,9 @@
 #include "base/mutex.h"
 #include "cache/caches.h"
 #include "cache/command.h"
+#include "cache/results.h"
 
 namespace cache {
-
-struct Message {
-  std::string topic;
-  std::uint64_t position = 0;  // within its topic, from 1, without gaps
-  Index index;                 // its log entry; a listener may hear of the message when it can read up to there
-  Value payload;
-};
-using SharedMessage = std::shared_ptr<const Message>;  // shared by all listeners on this node
 
 class Topics {
  public:

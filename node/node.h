@@ -16,14 +16,26 @@
 #include "base/format.h"
 #include "base/lane.h"
 #include "base/transport.h"
-#include "cache/state.h"
+#include "cache/command.h"
+#include "cache/results.h"
 #include "node/cluster/member_order.h"
 #include "node/config/config.h"
 #include "node/forward/executor.h"
-#include "node/storage/meta.h"
-#include "pages/image.h"
-#include "raft/core.h"
+#include "node/storage/catalogue.h"
+#include "pages/image_status.h"
 #include "vfs/gate.h"
+
+// A quarter of the product includes this file. So it only declares what its calls pass by pointer or return.
+namespace cache {
+class State;
+}
+namespace pages {
+class ImageFactory;
+class PageView;
+}  // namespace pages
+namespace raft {
+struct Status;
+}
 
 namespace node {
 

@@ -22,11 +22,9 @@
 #include "base/result.h"
 #include "raft/config.h"
 #include "raft/message.h"
+#include "raft/status.h"
 
 namespace raft {
-
-enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader, kLearner };
-const char* to_string(Role role);
 
 // What must be durable before a vote or an ack leaves (R9). 40 bytes on disk (raft/hard_state.cc).
 struct HardState {
@@ -106,51 +104,6 @@ struct Ready {
   std::vector<Index> snapshots_wanted;  // see SnapshotNeeded: this node must fetch one (index = the leader's floor)
   bool status_changed = false;          // role, leader, term or configuration changed
   [[nodiscard]] bool empty() const;
-};
-
-struct PeerStatus {
-  Member member;
-  bool voter = false;
-  Index match;
-  Index next;
-  Index durable;
-  const char* state = "probe";  // probe | replicate | snapshot
-  bool recent_active = false;
-  bool silent = false;  // for two peer timeouts, in which a quorum has answered
-};
-
-struct Status {
-  Role role = Role::kFollower;
-  Term term;
-  Member leader;  // {} = unknown
-  Index commit;
-  Index durable;  // own durable last index
-  LogId last;
-  LogId floor;
-  Configuration configuration;  // latest in the log (committed or not)
-  Index configuration_index;
-  bool configuration_committed = false;
-  bool own_term_committed = false;  // leader only: an entry of its own term is committed
-  std::size_t uncommitted_bytes = 0;
-  int ticks_since_quorum = 0;  // leader only
-  std::uint64_t term_changes = 0;
-  Index applied;
-  bool may_vote = true;  // false while the log is damaged (R12)
-  Member transfer_to;    // {} = no transfer runs
-  // How many appends were refused because they contradict a committed entry. Not 0: this log is wrong.
-  std::uint64_t conflicts_below_commit = 0;
-  // Not 0: the index of an entry that is committed here, while the leader has committed another entry at that index.
-  Index contradicted;
-  std::size_t cached_bytes = 0;  // of the payload cache
-  // Follower: what the last heartbeat said (bounded reads, R10), and how many ticks ago.
-  base::Micros heartbeat_quorum_age = 0;
-  std::uint64_t ticks_since_heartbeat = 0;
-  std::vector<std::pair<Member, Index>> heartbeat_held;  // committed entries on every voter's disk
-  // How many voters answered the leader's last heartbeat and held
-  // everything that was committed at the heartbeat before it.
-  // 0 without a leader, and while the members change.
-  std::uint32_t complete = 0;
-  std::vector<PeerStatus> peers;  // leader only
 };
 
 // Parts of an open chain are never refused because of the limit for uncommitted bytes (R15).

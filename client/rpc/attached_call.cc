@@ -2,8 +2,7 @@
 #include "client/rpc/attached_call.h"
 
 #include "base/error_bytes.h"
-#include "node/cluster/hello.h"
-#include "node/storage/meta.h"
+#include "node/id_codec.h"
 #include "pages/body.h"
 
 namespace rpc {

@@ -2,7 +2,7 @@
 #include <cstring>
 
 #include "client/rpc/attached_call.h"
-#include "node/storage/meta.h"
+#include "node/id_codec.h"
 #include "pages/body.h"
 
 namespace rpc {

@@ -4,8 +4,7 @@
 #include <utility>
 
 #include "base/error_bytes.h"
-#include "node/cluster/hello.h"
-#include "node/storage/meta.h"
+#include "node/id_codec.h"
 
 namespace exec {
 namespace {

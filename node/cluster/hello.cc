@@ -5,6 +5,7 @@
 
 #include "base/error_bytes.h"
 #include "base/random.h"
+#include "node/id_codec.h"
 #include "pages/tx.h"
 
 namespace node {
@@ -22,19 +23,6 @@ base::Error malformed(const char* what) {
 }
 
 }  // namespace
-
-void write_origin(Writer& out, const base::Origin& origin) {
-  out.u64(origin.incarnation.value);
-  out.u64(origin.boot);
-  out.u64(origin.sequence);
-}
-base::Origin read_origin(Reader& in) {
-  base::Origin origin;
-  origin.incarnation = base::Incarnation{in.u64()};
-  origin.boot = in.u64();
-  origin.sequence = in.u64();
-  return origin;
-}
 
 base::Bytes encode(const Hello& hello) {
   Writer out;

@@ -37,8 +37,6 @@ struct Hello {
   std::uint8_t kv_weight = raft::kKvWeightUsual;
   base::Format format = base::kFormatBase;  // that its cluster uses, as far as it knows
 };
-void write_origin(base::Writer& out, const base::Origin& origin);
-base::Origin read_origin(base::Reader& in);
 base::Bytes encode(const Hello& hello);
 // kProtocol: malformed, or of a format newer than `known`.
 base::Result<Hello> decode_hello_up_to(base::ByteView bytes, base::Format known);

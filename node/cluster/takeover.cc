@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "node/id_codec.h"
 #include "node/storage/data_dir.h"
 
 namespace node {

@@ -3,6 +3,7 @@
 
 #include "base/error_bytes.h"
 #include "base/text/c_locale.h"
+#include "node/id_codec.h"
 
 namespace node {
 namespace {

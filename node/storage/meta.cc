@@ -3,6 +3,7 @@
 
 #include "base/checksum.h"
 #include "base/random.h"
+#include "node/id_codec.h"
 
 namespace node {
 namespace {
@@ -24,15 +25,6 @@ std::uint64_t cluster_id(const Ballot& ballot) {
   if (!ballot) return 0;
   const std::uint64_t mixed = base::mix64(ballot.holder.value ^ base::mix64(ballot.number));
   return mixed != 0 ? mixed : 1;
-}
-
-void write_log_id(Writer& out, base::LogId id) {
-  out.u64(id.term.value);
-  out.u64(id.index.value);
-}
-base::LogId read_log_id(Reader& in) {
-  const base::Term term{in.u64()};
-  return {term, base::Index{in.u64()}};
 }
 
 void write_ballot(Writer& out, const Ballot& ballot) {

@@ -15,7 +15,7 @@
 #include "base/env.h"
 #include "base/ids.h"
 #include "base/result.h"
-#include "pages/tx.h"
+#include "node/storage/catalogue.h"
 #include "raft/config.h"
 
 namespace node {
@@ -39,27 +39,6 @@ std::uint64_t cluster_id(const Ballot& ballot);
 // As they stand in meta and in frames.
 void write_ballot(base::Writer& out, const Ballot& ballot);
 Ballot read_ballot(base::Reader& in);
-void write_log_id(base::Writer& out, base::LogId id);
-base::LogId read_log_id(base::Reader& in);
-
-// An open chain of part entries (R15) is never part of a catalogue: one is only taken where no chain is open.
-struct CatalogueRow {
-  base::DatabaseId id;
-  base::Term created;  // term of its CreateDatabase entry; the index is the id
-  std::string name;
-  std::uint32_t page_size = 4096;
-  base::LogId last;  // last effective transaction
-  std::uint64_t digest = 0;
-  pages::PageNo size = 0;
-};
-struct Catalogue {
-  base::LogId at;         // everything up to here is decided in `rows`
-  base::Micros time = 0;  // of that entry (R17)
-  bool formed = false;    // all initial members held the first entry (ARCHITECTURE 6.2)
-  base::Index last_drop;
-  base::Index shared;  // names the file of the shared state (node/storage/shared_file.h); 0: nothing was in it
-  std::vector<CatalogueRow> rows;
-};
 
 struct Floor {
   base::LogId at;                                    // the last entry that the log does not hold any more
@@ -85,8 +64,6 @@ struct Meta {
 // Parts of the file that also travel between nodes. Reading: kCorrupt; hostile input (R18).
 void write_floor(base::Writer& out, const Floor& floor);
 base::Result<Floor> read_floor(base::Reader& in);
-void write_catalogue(base::Writer& out, const Catalogue& catalogue);
-base::Result<Catalogue> read_catalogue(base::Reader& in);
 
 base::Bytes encode(const Meta& meta);
 // kCorrupt naming what is wrong; hostile input (R18).

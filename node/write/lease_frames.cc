@@ -3,6 +3,7 @@
 
 #include "base/error_bytes.h"
 #include "node/cluster/hello.h"
+#include "node/id_codec.h"
 #include "pages/tx.h"
 
 namespace node {

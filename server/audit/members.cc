@@ -7,6 +7,8 @@
 #include <string>
 #include <utility>
 
+#include "raft/status.h"
+
 namespace audit {
 namespace {
 

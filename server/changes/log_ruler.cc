@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "base/os/posix_env.h"
+#include "raft/status.h"
 #include "server/changes/log_reading.h"
 
 namespace changes {

@@ -5,6 +5,7 @@
 
 #include "base/os/posix_env.h"
 #include "cache/joined.h"
+#include "raft/status.h"
 #include "server/backup/full/database_copy.h"
 #include "server/backup/work_folder.h"
 

@@ -6,6 +6,7 @@
 
 #include "base/checksum.h"
 #include "base/os/posix_env.h"
+#include "raft/status.h"
 #include "server/backup/file_copy.h"
 #include "server/backup/work_folder.h"
 #include "server/changes/log_reading.h"

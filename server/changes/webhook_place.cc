@@ -2,6 +2,7 @@
 #include "server/changes/webhook_place.h"
 
 #include "cache/answers.h"
+#include "cache/state.h"
 
 namespace changes {
 

@@ -9,6 +9,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
 #include "node/config/config_keys.h"
+#include "raft/status.h"
 #include "server/join/token.h"
 #include "server/start/saved_settings.h"
 

@@ -7,6 +7,7 @@
 
 #include "base/error_facts.h"
 #include "cache/answers.h"
+#include "cache/state.h"
 #include "client/client.h"
 #include "exec/joining.h"
 

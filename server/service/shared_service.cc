@@ -11,7 +11,8 @@
 #include "base/text/json.h"
 #include "base/text/json_writer.h"
 #include "cache/answers.h"
-#include "node/cluster/hello.h"
+#include "cache/state.h"
+#include "node/id_codec.h"
 
 namespace server {
 namespace {

@@ -3,6 +3,7 @@
 
 #include <optional>
 
+#include "cache/state.h"
 #include "tests/sim/cluster.h"
 
 namespace {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/checksum.h"
+#include "cache/state.h"
 #include "tests/node/whole_nodes.h"
 #include "tests/support/scale.h"
 

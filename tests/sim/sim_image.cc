@@ -6,6 +6,7 @@
 
 #include "base/checksum.h"
 #include "base/file_names.h"
+#include "node/id_codec.h"
 
 namespace sim {
 namespace {

@@ -19,6 +19,7 @@
 #include "base/text/utf8.h"
 #include "base/version.h"
 #include "cache/answers.h"
+#include "cache/state.h"
 #include "node/key_values.h"
 #include "server/api/admin/process.h"
 #include "server/http/connection.h"

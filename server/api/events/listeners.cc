@@ -8,6 +8,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/json_writer.h"
+#include "cache/state.h"
 #include "server/http/auth/caller.h"
 #include "server/http/reply.h"
 #include "server/sql/context.h"

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
+#include "pages/image.h"
 
 namespace backup {
 namespace {

@@ -5,6 +5,7 @@
 
 #include "base/log.h"
 #include "base/os/posix_env.h"
+#include "raft/status.h"
 #include "server/backup/log/own_history.h"
 
 namespace backup {

@@ -13,7 +13,7 @@
 #include <string>
 
 #include "base/result.h"
-#include "node/storage/meta.h"
+#include "node/storage/catalogue.h"
 
 namespace backup {
 

@@ -5,6 +5,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
+#include "raft/status.h"
 #include "server/backup/answer.h"
 #include "server/backup/store/listing.h"
 #include "server/backup/store/retention.h"

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <memory>
 
+#include "cache/state.h"
+
 namespace sim {
 namespace {
 

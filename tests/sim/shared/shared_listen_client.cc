@@ -1,6 +1,7 @@
 // Clients that listen (shared_client.h). Every message comes once and in order, or a gap says how many are missing.
 #include <algorithm>
 
+#include "cache/state.h"
 #include "tests/sim/shared/shared_client.h"
 
 namespace sim {

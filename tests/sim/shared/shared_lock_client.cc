@@ -3,6 +3,7 @@
 #include <memory>
 #include <utility>
 
+#include "cache/state.h"
 #include "tests/sim/shared/shared_client.h"
 
 namespace sim {

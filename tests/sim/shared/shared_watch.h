@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 
+#include "cache/state.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/shared/shared_record.h"
 

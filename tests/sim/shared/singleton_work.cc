@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "cache/state.h"
 #include "tests/sim/shared/shared_client.h"
 
 namespace sim {
