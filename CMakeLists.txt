@@ -2,7 +2,7 @@
 cmake_minimum_required(VERSION 3.25)
 include(packages/requirements.cmake)
 hql_require_compiler()
-project(libhiqlite VERSION 0.5.0 LANGUAGES C CXX)
+project(libhiqlite VERSION 0.6.0 LANGUAGES C CXX)
 
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)

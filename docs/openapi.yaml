@@ -1,7 +1,7 @@
 openapi: 3.1.0
 info:
   title: libhiqlite
-  version: 0.5.0
+  version: 0.6.0
   description: The HTTP server of every node. docs/reference/http.md says in words what this file says for programs.
 servers:
   - url: http://127.0.0.1:8200

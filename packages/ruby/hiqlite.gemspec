@@ -1,6 +1,6 @@
 Gem::Specification.new do |gem|
   gem.name = 'hiqlite'
-  gem.version = '0.5.0'
+  gem.version = '0.6.0'
   gem.summary = 'SQLite, replicated: every process is a node'
   gem.authors = ['The authors of libhiqlite']
   gem.files = Dir['lib/**/*', 'bin/*', 'licenses/*', 'LICENSE', 'README.md']

@@ -1,12 +1,12 @@
-"""Reads what a test script of the previous release printed, and compares its failures with expected_differences.toml."""
+"""Reads the outcomes of the previous release's tests, and compares its failures with expected_differences.toml."""
 import re
 import tomllib
 from pathlib import Path
 from typing import NamedTuple
+from xml.etree import ElementTree
 
 LIST = Path(__file__).with_name("expected_differences.toml")
 KEYS = ("corrected", "file", "scenes", "failure")
-SKIPPED = 77
 
 
 class Outcome(NamedTuple):
@@ -26,25 +26,17 @@ def expected_differences():
     return listed
 
 
-def outcomes_of(script, output, exit_code):
-    """By FILE::SCENE. A script that runs no scene, or does not reach its end, is a failure of its own."""
-    if script.endswith("acceptance.py"):  # its verdict comes before the details
-        _, *parts = re.split(r"(?m)^(ok|FAILED) +(\S+\.sql)$", output)
-        scenes = zip(parts[0::3], parts[1::3], parts[2::3], strict=True)
-        ended = re.search(r"(?m)^\d+ scripts, \d+ failed$", output)
-    else:
-        *parts, rest = re.split(r"(?m)(ok|FAILED|skip)  (\S+)  \d+\.\d s$", output)
-        scenes = zip(parts[1::3], parts[2::3], parts[0::3], strict=True)
-        ended = "Traceback" not in rest
+def outcomes_of(report, exit_code):
+    """By FILE::SCENE, from the JUnit report of pytest. A run without a test, or one that did not reach its end, is a failure of its own."""
     found = {}
-    for verdict, scene, text in scenes:
-        name = f"{script}::{scene}"
-        while name in found:  # generated scenes can share a name
-            name += "+"
-        found[name] = Outcome(verdict, text)
-    failed = any(outcome.verdict == "FAILED" for outcome in found.values())
-    if not (found and ended and exit_code in ((1,) if failed else (0, SKIPPED))):
-        found[script] = Outcome("FAILED", f"{output}\nit did not run all of its scenes; exit code: {exit_code}")
+    for case in ElementTree.parse(report).iter("testcase") if report.exists() else ():
+        module, _, suite = re.fullmatch(r"([a-z\d_.]*?)(\.([A-Z]\w*))?", case.get("classname")).groups()
+        name = "::".join(filter(None, (module.replace(".", "/") + ".py", suite, case.get("name"))))
+        failures = [each.text or "" for each in case if each.tag in ("failure", "error")]
+        if failures or name not in found:  # a failure of a test's fixture has an entry of its own
+            found[name] = Outcome("FAILED" if failures else "ok" if case.find("skipped") is None else "skip", "\n".join(failures))
+    if not found or exit_code != any(outcome.verdict == "FAILED" for outcome in found.values()):
+        found["pytest"] = Outcome("FAILED", f"it did not run all of its tests; exit code: {exit_code}")
     return found
 
 

@@ -2,22 +2,28 @@
 
 The judge is the stock sqlite3 shell. It runs the acknowledged statements on a plain database, and compares that with the files of each node.
 """
+import contextlib
 import functools
 import glob
 import hashlib
 import json
 import os
 import signal
+import socket
 import struct
 import subprocess
 import sys
 import tarfile
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
-from harness import BIN, PATIENCE, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
-from write_fixtures import GOLDEN, call, write_nodes  # noqa: E402
+from harness import BIN, PATIENCE, STEADY, free_ports, host_environment, scenes, sqlite_shell, wait_until  # noqa: E402
+from harness.grown import ask_tls  # noqa: E402
+from write_fixtures import FIRST_PORT, GOLDEN, call, grown_address, join, write_grown_node, write_nodes  # noqa: E402
 
-RELEASES = ("1", "2", "2-8d6e4a2", "3", "3-52a0b24")  # as the golden files are named (write_fixtures.py)
+RELEASES = ("1", "2", "2-8d6e4a2", "3", "3-52a0b24", "3-0.5")  # as the golden files are named (write_fixtures.py)
+WITH_TOKENS = RELEASES[5:]
+FAKED_CLOCK = {"LD_PRELOAD": "/usr/$LIB/faketime/libfaketime.so.1", "HQL_NO_DEEPBIND": "1", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
 CONTENT = ".sha3sum --schema"
 WAIT_MS = str(int(PATIENCE * 1000))
 
@@ -33,7 +39,7 @@ def nodes_of(folder, name):
     """The servers of a fixture, at other addresses than those in its log; and what it must contain."""
     expected = unpack(folder, name)
     count = len(glob.glob(os.path.join(folder, "data?")))
-    return write_nodes(folder, count, free_ports(count), more="kv_file = true\nelection_timeout_ms = 500\nheartbeat_ms = 50\n"), expected
+    return write_nodes(folder, count, free_ports(count), more="kv_file = true\n" + (STEADY if count > 1 else "")), expected
 
 
 @functools.cache
@@ -112,10 +118,44 @@ def opens_whole(workspace, name):
         assert "format 1" not in server.run("verify").stdout
 
 
+def take_turn_at_grown_addresses():
+    """The returned socket keeps other tests, also those of another checkout, from the addresses of the grown fixtures."""
+    name = socket.socket(socket.AF_UNIX)
+
+    def is_taken():
+        with contextlib.suppress(OSError):
+            name.bind("\0hiqlite-test-grown-fixture")
+        return name.getsockname()
+    wait_until(is_taken, "the addresses of the grown fixtures", 5 * PATIENCE)
+    return name
+
+
+def grown_cluster_goes_on(workspace, name):
+    """Members, addresses, secrets and tokens are only in the data directories. The nodes run on the day on which the token was issued."""
+    expected = unpack(workspace.path, name)
+    *servers, new = (write_grown_node(workspace.path, number, "kv_file = true\n") for number in (1, 2, 3, 4))
+    with take_turn_at_grown_addresses(), contextlib.ExitStack() as stack:
+        stack.callback(workspace.end_servers)
+        for server in servers:
+            server.start(**FAKED_CLOCK, FAKETIME=f"{expected['issued_at'] - int(time.time()):+d}")
+        write(servers[2], expected)
+        assert_whole(servers, expected)
+        for server in servers:
+            status = server.status()
+            assert status["raft_tls"] and [(each["id"], each["role"]) for each in status["members"]] == [(n, "voter") for n in (1, 2, 3)], status
+            assert [ask_tls(grown_address(server.node_id, FIRST_PORT + 100), each) for each in (expected["password"], "")] == [200, 401]
+        refused = new.run("serve", "--token", expected["revoked_token"], "--address", grown_address(4), check=False, timeout=PATIENCE)
+        assert refused.returncode != 0 and "was revoked" in refused.stderr, refused
+        join(new, expected["valid_token"])
+        write(new, expected)
+        wait_until(lambda: call(new, "SELECT hql_kv_get('early')") == ["kept early"], "the key-value store of the new node")
+        assert_whole([*servers, new], expected)
+
+
 def fixture_test(name, check=opens_whole):
     def test(workspace):
         check(workspace, name)
-    test.__name__ = name.replace("-", "_")
+    test.__name__ = name.replace("-", "_").replace(".", "_")
     return test
 
 
@@ -238,7 +278,7 @@ def format2_backups_list_and_expire(workspace):
     assert [row["error"] for row in old] == ["", ""], old
     (whole,) = json.loads(server.run("backup", "--list", "--ranges", "--json").stdout)
     assert whole["from_index"] == old[0]["index"] < whole["to_index"], whole
-    server.start(LD_PRELOAD="/usr/$LIB/faketime/libfaketime.so.1", HQL_NO_DEEPBIND="1", FAKETIME="+1000d", FAKETIME_DONT_FAKE_MONOTONIC="1")
+    server.start(**FAKED_CLOCK, FAKETIME="+1000d")
     server.execute("CREATE TABLE t(a)")
     new = server.run("backup").stdout.strip()
     server.stop()
@@ -252,6 +292,7 @@ def directories(count):
 
 
 BACKUPS = [fixture_test(f"format{release}-backup-{kind}", restores) for release in RELEASES[1:] for kind in ("plain", "encrypted")]
+GROWN = [fixture_test(f"format{release}-grown-{end}", grown_cluster_goes_on) for release in WITH_TOKENS for end in ("stopped", "killed")]
 SCENES = scenes(*directories("one"), format2_backups_list_and_expire, format1_is_verified_and_dumped_unchanged, killed_in_each_step,
                 damaged_log_of_one_node_is_refused, newer_files_are_refused,
-                slow=(*directories("three"), *BACKUPS, damaged_log_of_a_member_is_repaired))
+                slow=(*directories("three"), *BACKUPS, *GROWN, damaged_log_of_a_member_is_repaired))

@@ -4,6 +4,7 @@
     HQL_BUILD=<build folder of the release> tests/compat/write_fixtures.py FORMAT[-NUMBER] [FIXTURE ...]
 
 NUMBER names a release that is not the first one of its format. The fixtures of 0.3 and 0.4 have their commit in its place.
+FIXTURE names a function of this file. Without one it writes all, which needs release 0.5 or a later one.
 
 An archive has the data directories data1 to dataN, and expected.json: for each database the statements that were acknowledged.
 Stock SQLite makes the expected content of them.
@@ -16,6 +17,7 @@ import shutil
 import stat
 import sys
 import tarfile
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from harness import STEADY, Server, Workspace, sqlite_shell, wait_until  # noqa: E402
@@ -23,6 +25,7 @@ from harness import STEADY, Server, Workspace, sqlite_shell, wait_until  # noqa:
 GOLDEN = os.path.join(os.path.dirname(os.path.abspath(__file__)), "golden")
 # The log stores the addresses of the members, and a node dials them besides those of its configuration. No test listens on this host.
 HOST, FIRST_PORT = "127.83.41.7", 19731
+GROWN_HOST = "127.83.41.8"  # a node that has joined by a token has its address only in its data directory, so its test listens there
 KEY = "fixture/" + base64.b64encode(bytes(range(32))).decode()
 
 
@@ -59,10 +62,14 @@ def call(server, sql):
 class Fixture:
     def __init__(self, folder, count, release, more=""):
         self.folder, self.release, self.version = folder, release, format_of(release)
-        self.servers = write_nodes(folder, count, FIRST_PORT, HOST, STEADY + ("kv_file = true\n" if self.version > 1 else "") + more)
         self.expected = {"databases": {}, "queries": {}}
-        for server in self.servers:
-            server.start()
+        self.servers = self.start(count, STEADY + ("kv_file = true\n" if self.version > 1 else "") + more)
+        self.find_leader()
+
+    def start(self, count, more):
+        return [server.start() for server in write_nodes(self.folder, count, FIRST_PORT, HOST, more)]
+
+    def find_leader(self):
         for server in self.servers:
             server.run("status", "--wait", "healthy", "--timeout", "60000")
             if self.version > 2:  # a new cluster starts at format 2
@@ -135,6 +142,46 @@ class Fixture:
 
     def pack_nodes(self, name):
         self.pack(name, [os.path.basename(server.data_dir) for server in self.servers])
+
+
+def write_grown_node(folder, number, more):
+    """A server whose configuration names no other node, no address and no secret."""
+    server = Server(os.path.join(folder, f"node{number}.toml"), os.path.join(folder, f"data{number}"), number)
+    with open(server.config, "w") as config:
+        config.write(f'data_dir = "{server.data_dir}"\nwal_size = 65536\n{more}')
+    return server
+
+
+def grown_address(number, port=FIRST_PORT):
+    return f"{GROWN_HOST}:{port + number - 1}"
+
+
+def join(server, token):
+    server.start(command=("serve", "--token", token, "--address", grown_address(server.node_id)))
+    server.run("status", "--wait", "healthy")
+
+
+class GrownFixture(Fixture):
+    """One node, until grow()."""
+
+    def start(self, count, more):
+        self.more = more
+        return [write_grown_node(self.folder, 1, more).start(HQL_LISTEN_ADDR_API=grown_address(1, FIRST_PORT + 100))]
+
+    def token(self, *options):
+        return self.servers[0].run("token", *options).stdout.strip()
+
+    def grow(self):
+        used = self.token("--address", grown_address(1))
+        for number in (2, 3):
+            self.servers.append(write_grown_node(self.folder, number, self.more))
+            join(self.servers[-1], used)
+        for server in self.servers:
+            wait_until(lambda server=server: server.status()["quorum"] == {"voters": 3, "reachable": 3, "needed": 2}, "three voters")
+        self.token("--revoke", used)
+        self.expected |= {"revoked_token": used, "valid_token": self.token(), "issued_at": int(time.time()),
+                          "password": self.servers[0].run("secret").stdout.strip()}
+        self.find_leader()
 
 
 def remember_disk(server):
@@ -214,6 +261,31 @@ def three_killed(folder, release):
     fixture.pack_nodes("three-killed")
 
 
+def grown(folder, release):
+    """The first part is older than the second node. One token is revoked, and one is valid."""
+    fixture = GrownFixture(folder, 1, release)
+    fixture.first_part()
+    fixture.grow()
+    wait_for_kv_file(fixture)
+    fixture.second_part()
+    return fixture
+
+
+def grown_stopped(folder, release):
+    fixture = grown(folder, release)
+    fixture.sync()
+    for server in [*fixture.followers, fixture.leader]:
+        server.stop()
+    fixture.pack_nodes("grown-stopped")
+
+
+def grown_killed(folder, release):
+    fixture = grown(folder, release)
+    for server in [*fixture.followers, fixture.leader]:
+        server.kill()
+    fixture.pack_nodes("grown-killed")
+
+
 def backups(folder, release, name, more):
     """One full backup and the log after it. `moments`: what a restore by each option gives for app.db."""
     fixture = Fixture(folder, 1, release, f'backup_dir = "{folder}/backup"\nbackup_continuous = true\n{more}')
@@ -238,9 +310,9 @@ def backups(folder, release, name, more):
     fixture.execute("app.db", "INSERT INTO t(v) VALUES ('only in the stored log')")
     moment("--index", str(fixture.leader.status()["commit_index"]))
     fixture.execute("app.db", "INSERT INTO t(v) VALUES ('before the time')")
-    time = now() + datetime.timedelta(seconds=2)
-    moment("--time", time.strftime("%Y-%m-%dT%H:%M:%SZ"))
-    wait_until(lambda: now() > time, "the time to pass")
+    soon = now() + datetime.timedelta(seconds=2)
+    moment("--time", soon.strftime("%Y-%m-%dT%H:%M:%SZ"))
+    wait_until(lambda: now() > soon, "the time to pass")
     fixture.execute("app.db", "DELETE FROM t WHERE id = 1")
     fixture.share("late", store_keys=False)
     moment()
@@ -258,7 +330,7 @@ def backup_encrypted(folder, release):
 
 
 def write(release, wanted):
-    for fixture in [one_stopped, one_killed, three_stopped, three_killed, *([backup_plain, backup_encrypted] if format_of(release) > 1 else [])]:
+    for fixture in (one_stopped, one_killed, three_stopped, three_killed, backup_plain, backup_encrypted, grown_stopped, grown_killed):
         if wanted and fixture.__name__ not in wanted:
             continue
         workspace = Workspace(fixture.__name__)

@@ -21,6 +21,7 @@ from harness import BUILD, PATIENCE, PATIENCE_MS, STEADY, Cluster, host_environm
 from harness.entry_points import execute, stream_body
 from harness.http_client import SECRET, ask
 from harness.links import Links
+from harness.previous_release import is_release_0_4
 from harness.users import basic, write_users
 from operation_table import CHANGES, HTTP, LOCAL, NODE, OPERATIONS, WITH_FILES
 
@@ -225,7 +226,8 @@ class Stage:
 
     def cells(self, wanted=lambda cell: True):
         offered = (Cell(entry, each, self.folder) for each in OPERATIONS for entry in each.via if entry in self.entries)
-        return [cell for cell in offered if wanted(cell) and (self.clients == BUILD or (cell.entry, cell.name) not in WRONG_IN_OLD_CLIENT)]
+        left_out = WRONG_IN_OLD_CLIENT if is_release_0_4(self.clients) else ()
+        return [cell for cell in offered if wanted(cell) and (cell.entry, cell.name) not in left_out]
 
     def set_up(self, cells):
         for cell in cells:

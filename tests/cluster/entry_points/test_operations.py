@@ -6,11 +6,11 @@ import re
 import sqlite3
 
 from entry_stage import CLI, OVER_HTTP, PREFIX, WRONG_IN_OLD_LAGGING_NODE, Connection, Stage, run_in_turn, start, wait
-from harness import PATIENCE, PATIENCE_MS, STEADY, Cluster, free_ports, named, scenes, wait_until
+from harness import BUILD, PATIENCE, PATIENCE_MS, STEADY, Cluster, free_ports, named, scenes, wait_until
 from harness.hosts import Python
 from harness.http_client import ask
 from harness.links import Links
-from harness.previous_release import previous_build
+from harness.previous_release import is_release_0_4, previous_build, release_0_4
 from operation_table import BESIDE, CHANGES, COMMAND, FRESH_READS, LISTING, LOCAL, NODE, OPERATIONS, QUERY, SESSION, WITH_FILES, WITHOUT_ROW, WRITE
 
 HOLD_S = 2  # how long calls get to reach a held link; a later call only has an easier task
@@ -86,7 +86,7 @@ def run_while_held(stage, cells):
 def lagging_node(workspace, **builds):
     """Each call finds what another node has acknowledged. `hiqlite exec` may warn instead, if its SQL needs no quorum."""
     with Stage(workspace, **builds) as stage:
-        left_out = WRONG_IN_OLD_LAGGING_NODE if "nodes" in builds else ()
+        left_out = WRONG_IN_OLD_LAGGING_NODE if is_release_0_4(builds.get("nodes", BUILD)) else ()
         cells = stage.cells(lambda cell: cell.kind in (*FRESH_READS, COMMAND) and cell.operation.setup and cell.name not in left_out)
         stage.connect(cells)
         stage.links.stall_to(3)
@@ -322,14 +322,16 @@ def read_only_caller(workspace):
                 expect_result(stage, cell)
 
 
-def beside_previous(part, *conditions):
-    """The conditions, with the "nodes" or the "clients" of the previous release."""
-    return [named(f"{each.__name__}_with_previous_{part}", lambda condition, workspace: condition(workspace, **{part: previous_build()}), each)
-            for each in conditions]
+def beside_earlier(part, *conditions):
+    """The conditions, with the "nodes" or the "clients" of the previous release, and with those of 0.4, which lack newer operations."""
+    def play(condition, build, workspace):
+        condition(workspace, **{part: build()})
+    return [named(f"{each.__name__}_with_{release}_{part}", play, each, build)
+            for each in conditions for release, build in (("previous", previous_build), ("0_4", release_0_4))]
 
 
 SCENES = scenes(every_function_has_a_row,
                 slow=(second_database, missing_database, lagging_node, move_to_lagging_node, leader_dies, node_dies_before, node_dies_during,
                       node_dies_with_unread_calls, node_dies_at_fault_points, no_quorum, read_only_caller, exec_on_distant_node),
-                outside=(*beside_previous("nodes", second_database, lagging_node, move_to_lagging_node, node_dies_during),
-                         *beside_previous("clients", second_database)))
+                outside=(*beside_earlier("nodes", second_database, lagging_node, move_to_lagging_node, node_dies_during),
+                         *beside_earlier("clients", second_database)))

@@ -21,10 +21,11 @@ def version_of(build):
     return version_line(build).split()[1]
 
 
-def built_from_history():
-    """The folder with bin, lib and source. Without the history the scene skips, also in CI: no setup can bring it."""
-    outside_judge("a build of the previous release")
-    release = release_history.earlier_release()
+def built_from_history(number=None):
+    """The folder with bin, lib and source of that release, or of the previous one.
+    Without the history the scene skips, also in CI: no setup can bring it."""
+    outside_judge("a build of an earlier release")
+    release = release_history.earlier_release(number)
     try:
         folder = release_history.build(release)
     except release_history.NoHistoryError as error:
@@ -40,3 +41,13 @@ def previous_build():
     folder = os.path.abspath(os.environ.get("HQL_PREVIOUS") or built_from_history())
     assert version_of(folder) != version_of(BUILD), f"{folder} is no earlier release: it is {version_of(folder)}, like the build under test"
     return folder
+
+
+def release_0_4():
+    """The last release without tokens, the rotation of secrets, `read_lease_ms` and --init-exclusive. It may still be a member."""
+    return str(built_from_history("0.4"))
+
+
+def is_release_0_4(build):
+    """Or an earlier one: they all have this version."""
+    return version_of(build) == "0.1.0"

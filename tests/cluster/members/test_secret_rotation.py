@@ -14,7 +14,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import PATIENCE, STEADY, Cluster, scenes, wait_until  # noqa: E402
 from harness.grown import Folder, ask_on, ask_tls, grown_cluster, tls_connection  # noqa: E402
 from harness.http_client import api, ask  # noqa: E402
-from harness.previous_release import previous_build  # noqa: E402
+from harness.previous_release import release_0_4  # noqa: E402
 
 OLD, NEW = "the old secret 0123456789", "the new secret 0123456789"
 
@@ -192,10 +192,10 @@ def only_pods_end_a_replaced_secret_by_themselves(workspace):
     wait_until(lambda: "is not the same" in pods.servers[2].tail(), "the pods to refuse the old secret")
 
 
-def the_previous_release_knows_only_the_old_secret(workspace):
+def release_0_4_knows_only_the_old_secret(workspace):
     cluster = cluster_without_secrets(workspace)
     for server in cluster.servers[1:]:
-        server.program = os.path.join(previous_build(), "bin", "hiqlite")
+        server.program = os.path.join(release_0_4(), "bin", "hiqlite")
         server.start(HQL_SECRET_RAFT=OLD)
     cluster.servers[0].start(HQL_SECRET_RAFT=NEW, HQL_SECRET_RAFT_PREVIOUS=OLD).run("status", "--wait", "complete")
     assert cluster.servers[0].status()["quorum"]["reachable"] == 3
@@ -204,4 +204,4 @@ def the_previous_release_knows_only_the_old_secret(workspace):
 SCENES = scenes(one_command_rotates_a_grown_cluster, files_are_reloaded,
                 slow=(an_interrupted_rotation_resumes, variables_rotate_by_two_rolling_restarts),
                 soak=(only_pods_end_a_replaced_secret_by_themselves,),
-                outside=(the_previous_release_knows_only_the_old_secret,), threads=(one_command_rotates_a_grown_cluster,))
+                outside=(release_0_4_knows_only_the_old_secret,), threads=(one_command_rotates_a_grown_cluster,))

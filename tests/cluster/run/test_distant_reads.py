@@ -7,7 +7,7 @@ from launching import Machine, ask, finish
 # isort: split
 from harness import BIN, STEADY, Cluster, scenes, wait_until
 from harness.links import Links
-from harness.previous_release import previous_build
+from harness.previous_release import release_0_4
 
 LEASE_MS = 3000
 WARNING = "each fresh read on this node waits"
@@ -86,13 +86,13 @@ def check_write_waits(origin, holder, links, restart):
 
 def downgrade(server, stop):
     stop()
-    server.program = os.path.join(previous_build(), "bin", "hiqlite")
+    server.program = os.path.join(release_0_4(), "bin", "hiqlite")
     server.start()
 
 
 def only_voter_is_downgraded(workspace):
     """No other node can hold it back, so its clean stop waits."""
-    previous_build()
+    release_0_4()
     with voter_and_learner(workspace) as (voter, far, links):
         for server in (voter, far.server):
             server.stop()
@@ -102,7 +102,7 @@ def only_voter_is_downgraded(workspace):
 
 
 def follower_is_killed_and_downgraded(workspace):
-    previous_build()
+    release_0_4()
     cluster = Cluster(workspace, 3, STEADY)
     with contextlib.closing(Links(cluster)) as links:
         leader = cluster.start(HQL_READ_LEASE_MS=str(LEASE_MS)).wait_healthy().leader()

@@ -10,7 +10,7 @@ from launching import HIQLITE, PYTHON, Machine, ask, finish
 # isort: split
 from harness import PATIENCE, PATIENCE_MS, STEADY, Cluster, scenes, wait_until
 from harness.files import Files
-from harness.previous_release import previous_build
+from harness.previous_release import release_0_4
 
 # Runs each line of its input as SQL, or behind "!" as a shell command in a process of its own.
 CONSOLE = f"""
@@ -180,11 +180,11 @@ def only_a_write_holds_and_only_its_database(workspace):
         assert ask(writer, insert) == "[]"
 
 
-def beside_the_previous_release(workspace):
+def beside_release_0_4(workspace):
     """A node that is down at the start may come back with any release."""
     with machines_with_table(workspace, 3) as (cluster, (first, own, old)):
         old.server.stop()
-        old.server.program = os.path.join(previous_build(), "bin", "hiqlite")
+        old.server.program = os.path.join(release_0_4(), "bin", "hiqlite")
         migration = start_migration(own)
         assert ask(migration, "CREATE TABLE new AS SELECT * FROM t") == "[]"
         old.server.start()
@@ -204,4 +204,4 @@ def beside_the_previous_release(workspace):
 
 SCENES = scenes(only_a_write_holds_and_only_its_database, request_that_waited_before_the_hold_makes_way,
                 slow=(rebuild_beside_every_kind_of_writer, hold_outlives_elections_and_restarts, killed_launcher_releases_the_writers),
-                outside=(beside_the_previous_release,))
+                outside=(beside_release_0_4,), memory=(only_a_write_holds_and_only_its_database,))

@@ -8,17 +8,17 @@ import time
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, PATIENCE_MS, Cluster, named, read_proc, scenes, wait_until
 from harness.hosts import Python, Refused
-from harness.previous_release import previous_build
+from harness.previous_release import release_0_4
 
 
 @contextlib.contextmanager
 def attached(workspace, count, earlier=""):
-    """A node, a program that has the write lock, and `count` others. `earlier`: "node" or "library" is of the previous release."""
+    """A node, a program that has the write lock, and `count` others. `earlier`: "node" or "library" is of release 0.4."""
     server = Cluster(workspace, 1).servers[0]
     if earlier == "node":
-        server.program = previous_build() + "/bin/hiqlite"
+        server.program = release_0_4() + "/bin/hiqlite"
     server.start()
-    extension = previous_build() + "/lib/libhiqlite" if earlier == "library" else EXTENSION
+    extension = release_0_4() + "/lib/libhiqlite" if earlier == "library" else EXTENSION
     with contextlib.ExitStack() as stack:
         programs = [Python(workspace.path, extension=extension) for _ in range(count + 1)]
         for program in programs:
