@@ -26,7 +26,7 @@ GROUP_CUTS = scaled(1, 10, 10)
 REPEATS = scaled(1, 25, 250)  # with new disks: with all its rows a scene would get slower and slower
 DISK_SIZE = 1 << 30  # sparse; clusters keep their whole log
 SMALL = {"wal_size": "256KiB", "wal_file_max": "1MiB"}  # segments end and checkpoints run within seconds
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n" + "".join(f'{key} = "{value}"\n' for key, value in SMALL.items())
+SETTINGS = "".join(f'{key} = "{value}"\n' for key, value in SMALL.items())
 TABLES = ("CREATE TABLE t(number INTEGER, bytes BLOB)",  # no key: a row that is applied twice is seen
           "CREATE TABLE total(rows INTEGER, numbers INTEGER)",
           "INSERT INTO total VALUES (0, 0)",
@@ -211,7 +211,7 @@ def node_that_does_not_sync(workspace):
 
 
 def begin_three(workspace, scene):
-    cluster, chance = Cluster(workspace, 3, FAST), draw(scene)
+    cluster, chance = Cluster(workspace, 3, SETTINGS), draw(scene)
     return cluster, [Node(workspace.path, chance, server) for server in cluster.servers], chance
 
 
@@ -333,7 +333,7 @@ def group_commit(workspace, pipeline):
     """All three at once, under concurrent plain SQL of threads and attached processes."""
     seed, pipeline = new_seed(), os.environ.get("HQL_PIPELINE", pipeline)
     print(f"HQL_SEED={seed} HQL_PIPELINE={pipeline} group_commit", flush=True)
-    cluster, chance = Cluster(workspace, 3, FAST + f'pipeline = "{pipeline}"\n'), random.Random(seed)
+    cluster, chance = Cluster(workspace, 3, SETTINGS + f'pipeline = "{pipeline}"\n'), random.Random(seed)
     disks, apps = [Disk(server.data_dir, DISK_SIZE, chance) for server in cluster.servers], Applications(cluster, seed)
 
     def power_off():

@@ -15,7 +15,6 @@ from harness.http_client import single  # noqa: E402
 from harness.rqlite import api_port, pyrqlite  # noqa: E402
 from harness.authority import Authority, openssl  # noqa: E402
 
-QUICK = "election_timeout_ms = 400\nheartbeat_ms = 40\n"
 MARKER = "a marker that nobody on the way may read"
 
 
@@ -213,7 +212,7 @@ def sentences(workspace):
 
 def from_plain(workspace):
     """A cluster changes to TLS node by node, and is written to all the time."""
-    cluster = Cluster(workspace, 3, QUICK).start().wait_healthy()
+    cluster = Cluster(workspace, 3).start().wait_healthy()
     cluster.servers[0].execute("CREATE TABLE t(id INTEGER PRIMARY KEY)")
     for keys in ({"HQL_TLS_AUTO_CERTIFICATES": "true", "HQL_TLS_RAFT_OPTIONAL": "true"}, {"HQL_TLS_AUTO_CERTIFICATES": "true"}):
         for server in cluster.servers:

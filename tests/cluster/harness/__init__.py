@@ -31,16 +31,18 @@ SANITIZED = "dev" in os.path.basename(BUILD) or "tsan" in os.path.basename(BUILD
 PATIENCE = 120.0  # seconds; it only catches a hang
 PATIENCE_MS = int(PATIENCE * 1000)
 # For tests in which the leader must not change by itself. It hands over when its disk has stood still for half of an election timeout, and
-# 300 ms of that, as in the tests that want quick elections, are nothing unusual on a machine with a slow disk.
+# half a second of that is nothing unusual on a busy machine. The end of a leader's process needs no timeout to be noticed.
 STEADY_ELECTION_S = 3
 STEADY = f"election_timeout_ms = {STEADY_ELECTION_S * 1000}\nheartbeat_ms = 60\n"
 
 
-def patient(settings):
-    """The settings, with PATIENCE for each time limit of SQL that they do not name. Beside other tests, work takes ten times as long.
-    Benchmarks have the machine to themselves, and keep the defaults."""
+def patient(settings, nodes=1):
+    """The settings, with PATIENCE for each time limit of SQL that they do not name. Several nodes also get STEADY, unless the settings name
+    one of its keys. Beside other tests, work takes ten times as long. Benchmarks have the machine to themselves, and keep the defaults."""
     if "PYTEST_CURRENT_TEST" not in os.environ:
         return settings
+    if nodes > 1 and "election_timeout_ms" not in settings and "heartbeat_ms" not in settings:
+        settings = STEADY + settings
     limits = ("commit_timeout_ms", "statement_timeout_ms", "transaction_timeout_ms")
     return "".join(f"{key} = {PATIENCE_MS}\n" for key in limits if key not in settings) + settings
 
@@ -272,7 +274,7 @@ class Cluster:
             raise AssertionError(f"generate-config: {made.stderr}")
         for i in range(1, count + 1):
             with open(self.config(i), "a") as f:
-                f.write("\n" + (overrides if default_limits else patient(overrides)))
+                f.write("\n" + (overrides if default_limits else patient(overrides, count)))
         self.servers = [Server(self.config(i), os.path.join(self.dir, f"data{i}"), i) for i in range(1, count + 1)]
 
     def config(self, node_id):

@@ -1,11 +1,11 @@
 """Processes without a node."""
 import json
 
-from harness import host_environment
+from harness import PATIENCE_MS, host_environment
 from harness.hosts import Python
 
 SECRET = "a secret of the clients 0123456789"
-OPTIONS = json.dumps({"secret": "$TEST_SECRET", "timeout_ms": 20000})
+OPTIONS = json.dumps({"secret": "$TEST_SECRET", "timeout_ms": PATIENCE_MS})
 
 
 def process(workspace, where=None, options=OPTIONS):

@@ -16,8 +16,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import BIN, PATIENCE, STEADY, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python  # noqa: E402
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
-
 
 def with_row(workspace, count=3):
     cluster = Cluster(workspace, count, STEADY).start().wait_healthy()  # an election would fail the import
@@ -137,7 +135,7 @@ def keep_only_itself(server):
 
 
 def first_start_needs_no_confirmation(workspace):
-    two = Cluster(workspace, 3, FAST).servers[1].start()
+    two = Cluster(workspace, 3).servers[1].start()
     done = force(two)
     assert (done.returncode, done.stdout) == (0, "cluster formed\n"), done
     assert two.status()["state"] == "healthy"
@@ -149,7 +147,7 @@ def replacement_server_of_a_member_stays(workspace):
     def cluster_in(name, count):
         folder = types.SimpleNamespace(path=os.path.join(workspace.path, name))
         os.mkdir(folder.path)
-        return Cluster(folder, count, FAST)
+        return Cluster(folder, count)
     while_used = ("serve", "--while-used")
     listed = cluster_in("listed", 3).servers[0].start(command=while_used)
     grown, joined = cluster_in("grown", 2).servers

@@ -8,7 +8,6 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, PATIENCE, Cluster, host_environment, read_plain, scenes, wait_until  # noqa: E402
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 ROWS = 20
 
 
@@ -51,7 +50,7 @@ def refused(server, *texts):
 
 
 def wiped_one_after_the_other(workspace):
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3).start()
     try:
         redundant(cluster.servers[0])
         rows = Rows(cluster)
@@ -74,7 +73,7 @@ def wiped_one_after_the_other(workspace):
 
 
 def majority_lost_for_good(workspace):
-    cluster = Cluster(workspace, 3, FAST).start().wait_healthy()
+    cluster = Cluster(workspace, 3).start().wait_healthy()
     try:
         rows = Rows(cluster)
         rows.add(cluster.leader(), ROWS)
@@ -124,7 +123,7 @@ def majority_lost_for_good(workspace):
 
 def the_longest_log_goes_on(workspace):
     """Two of four are left. The one that was away for a while is refused, and joins the other."""
-    cluster = Cluster(workspace, 4, FAST).start().wait_healthy()
+    cluster = Cluster(workspace, 4).start().wait_healthy()
     try:
         rows = Rows(cluster)
         rows.add(cluster.leader(), 2)

@@ -4,10 +4,10 @@ import re
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
-from harness import PATIENCE, Server, free_ports, read_plain, scenes, wait_until  # noqa: E402
+from harness import PATIENCE, STEADY, Server, free_ports, read_plain, scenes, wait_until  # noqa: E402
 from harness.steady_writer import ask  # noqa: E402
 
-SETTINGS = 'secret_raft = "0123456789abcdefgh"\nwal_size = "1MiB"\nelection_timeout_ms = 500\nheartbeat_ms = 50\n'
+SETTINGS = 'secret_raft = "0123456789abcdefgh"\nwal_size = "1MiB"\n' + STEADY
 
 
 class Pods:

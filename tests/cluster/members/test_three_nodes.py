@@ -10,11 +10,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import (BIN, PATIENCE, STEADY, STEADY_ELECTION_S, Cluster, Reader, host_environment, scenes, read_plain, scaled,  # noqa: E402
                      wait_until)
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
-
 
 def replicates_everywhere(workspace):
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3).start()
     try:
         cluster.wait_healthy()
         cluster.servers[0].execute("CREATE TABLE t(id INTEGER PRIMARY KEY, node INTEGER)")
@@ -140,7 +138,7 @@ def leader_killed_in_a_loop(workspace):
 
 
 def all_killed_at_once(workspace):
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3).start()
     loads = []  # of all rounds
     try:
         cluster.wait_healthy()
@@ -216,7 +214,7 @@ def paused_follower_catches_up(workspace):
 
 def wiped_node_returns(workspace):
     import shutil
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3).start()
     try:
         cluster.wait_healthy()
         cluster.leader().execute("CREATE TABLE t(id INTEGER PRIMARY KEY, v INTEGER)")

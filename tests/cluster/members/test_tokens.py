@@ -197,4 +197,4 @@ def unencrypted_traffic_between_machines_warns(workspace):
 
 SCENES = scenes(launchers_grow_without_a_failed_write, wrong_tokens_are_refused, a_machine_waits_for_a_stopped_node, generated_files_name_hosts,
                 configured_clusters_issue_tokens_only_with_tls, unencrypted_traffic_between_machines_warns,
-                slow=(machines_are_added_and_replaced, opening_waits_for_a_long_transaction), memory=(machines_are_added_and_replaced,))
+                slow=(machines_are_added_and_replaced, opening_waits_for_a_long_transaction), memory=True)

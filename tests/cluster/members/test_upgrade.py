@@ -237,4 +237,4 @@ def node_by_node(workspace):
         cluster.kill()
 
 
-SCENES = scenes(outside=(node_by_node,))
+SCENES = scenes(outside=(node_by_node,), gate=True)

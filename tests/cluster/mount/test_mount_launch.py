@@ -159,4 +159,5 @@ def message_names_what_is_missing(workspace):
 SCENES = scenes(*prepared(need_mount, kills_leave_no_mount),
                 slow=prepared(need_mount, options_work_with_a_static_program, launcher_ends_as_its_program, runs_without_root,
                               only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing, wrong_path_is_reported,
-                              other_files_and_kept_locks_are_reported))
+                              other_files_and_kept_locks_are_reported),
+                memory=True)

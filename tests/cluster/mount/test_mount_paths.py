@@ -120,4 +120,5 @@ def unknown_database_is_not_empty(workspace):
 
 SCENES = scenes(*prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path),
                 slow=prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot,
-                              unknown_database_is_not_empty))
+                              unknown_database_is_not_empty),
+                memory=True, threads=True)

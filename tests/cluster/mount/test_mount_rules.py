@@ -237,4 +237,4 @@ SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                 slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
                               reader_after_contention_holds_up_no_writer, earlier_contention_refuses_no_write, computing_transaction_is_not_idle),
-                soak=prepared(need_mount, writer_gets_its_turn))
+                soak=prepared(need_mount, writer_gets_its_turn), memory=True)

@@ -270,6 +270,7 @@ def compare(sqlite, skipped, count, rounds, workspace):
 
 
 OTHER_SQLITES = "oldest", "newest", "apsw"
-SCENES = scenes(slow=[named("system_sqlite", compare, "system", 6, 2, 1)],  # the seeds with the largest and the smallest pages
+EXTREME_PAGES = [named("system_sqlite", compare, "system", 6, 2, 1)]  # the seeds with the largest and the smallest pages
+SCENES = scenes(slow=EXTREME_PAGES, memory=EXTREME_PAGES,
                 outside=[named(f"{sqlite}_sqlite", compare, sqlite, 0, 1, 1) for sqlite in OTHER_SQLITES],
                 soak=[named(f"{sqlite}_sqlite_long", compare, sqlite, 0, scaled(24, 200, 2000), 5) for sqlite in ("system", *OTHER_SQLITES)])

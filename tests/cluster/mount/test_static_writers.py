@@ -152,4 +152,5 @@ def writers_survive_many_leader_kills(workspace):
     writers_survive_leader_kill(workspace, scaled(20, 100, 500))
 
 
-SCENES = scenes(writers_survive_leader_kill, soak=(writers_survive_many_leader_kills,))
+SCENES = scenes(writers_survive_leader_kill, soak=(writers_survive_many_leader_kills,),
+                memory=(writers_survive_leader_kill,), threads=(writers_survive_leader_kill,))

@@ -15,8 +15,6 @@ from harness.rqlite import api_port, javascript, pyrqlite  # noqa: E402
 from harness.authority import Authority  # noqa: E402
 from harness.remote import OPTIONS, SECRET, process  # noqa: E402
 
-QUICK = "election_timeout_ms = 400\nheartbeat_ms = 40\n"
-
 
 def addresses(cluster, scheme="http", first=1):
     """All nodes, that one first."""
@@ -119,7 +117,7 @@ def certificates(workspace):
     authority.issue("api")
     stranger = Authority(workspace.path, "stranger")
     files = f'tls_api_cert = "{workspace.path}/api.pem"\ntls_api_key = "{workspace.path}/api.key"\n'
-    cluster = Cluster(workspace, 1, QUICK + files + f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 1, files + f'secret_api = "{SECRET}"\n').start().wait_healthy()
     where = addresses(cluster, "https")
     python = process(workspace)
     text = refused(python, "SELECT hql_remote(?, ?)", where, OPTIONS)
@@ -142,7 +140,7 @@ def certificates(workspace):
 
 def refusals(workspace):
     """Each error says which address failed, and why."""
-    cluster = Cluster(workspace, 1, QUICK + f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 1, f'secret_api = "{SECRET}"\n').start().wait_healthy()
     python, where = process(workspace), addresses(cluster)
     text = refused(python, "SELECT hql_remote(?, ?)", where, '{"secret": "another secret of somebody"}')
     assert "HQL_AUTH" in text and where in text and "secret" in text and "another" not in text, text
@@ -252,7 +250,7 @@ def check_writes(cluster, done, errors):
 
 def killed(workspace):
     """The node that they speak to is killed, again and again. Nobody notices: each write is there once, and each process reads its own."""
-    cluster = Cluster(workspace, 3, QUICK + f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 3, f'secret_api = "{SECRET}"\n').start().wait_healthy()
     cluster.servers[0].execute("CREATE TABLE w(id TEXT)")
     writers = Writers(workspace, [addresses(cluster, first=1 + i % 3) for i in range(3)])
     for server in cluster.servers:
@@ -296,7 +294,7 @@ def losses(workspace):
 
 def forked(workspace):
     """A child uses the same nodes, over connections of its own."""
-    cluster = Cluster(workspace, 1, QUICK + f'secret_api = "{SECRET}"\n').start().wait_healthy()
+    cluster = Cluster(workspace, 1, f'secret_api = "{SECRET}"\n').start().wait_healthy()
     program = """
 import os, sqlite3, sys
 def connect():

@@ -8,7 +8,6 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import EXTENSION, PATIENCE, Cluster, host_environment, read_plain, scaled, scenes  # noqa: E402
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 ROUNDS = scaled(9, 100, 500, few=3)
 CALLS_IN_A_STATEMENT = scaled(100, 300, 300, few=20)
 
@@ -138,7 +137,7 @@ def embedded(workspace):
 
 
 def one_of_three(workspace):
-    cluster = Cluster(workspace, 3, FAST)
+    cluster = Cluster(workspace, 3)
     host = cluster.servers[2]
     try:
         for server in cluster.servers[:2]:

@@ -276,4 +276,4 @@ def lives_through_mount(workspace):
     lives(workspace, REPORTING_MOUNT, count_in_ci=1)
 
 
-SCENES = scenes(slow=(lives, lives_through_mount))
+SCENES = scenes(slow=(lives, lives_through_mount), gate=(lives,))

@@ -224,4 +224,5 @@ def leave_beside_a_running_cluster(workspace):
 
 SCENES = scenes(import_and_leave, import_of_files_in_use, guard, one_name_for_two_paths, placeholder_of_another_database, switched_link, default_vfs,
                 slow=(ended_import_names_the_cause, node_restarts_behind_the_import, import_on_all_nodes_at_once,
-                      path_exists_when_its_database_does, leave_beside_a_running_cluster))
+                      path_exists_when_its_database_does, leave_beside_a_running_cluster),
+                memory=(import_and_leave, guard, switched_link))

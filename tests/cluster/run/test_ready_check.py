@@ -137,4 +137,4 @@ def wrong_options(workspace):
             assert said in done.stderr and not done.stdout, (options, done)
 
 
-SCENES = scenes(follows_the_program, wrong_options, slow=(follows_the_node, follows_the_singleton))
+SCENES = scenes(follows_the_program, wrong_options, slow=(follows_the_node, follows_the_singleton), memory=True)

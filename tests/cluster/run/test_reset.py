@@ -159,4 +159,5 @@ def servers_go_on(workspace):
 
 SCENES = scenes(next_statement_sees_it_empty, needs_the_option,
                 slow=(emptied_file_stays_open, deletion_as_program_and_as_init, files_of_a_pattern, deletion_between_runs, look_alikes_between_runs,
-                      look_alikes_while_running, failed_reset_ends_the_program, servers_go_on))
+                      look_alikes_while_running, failed_reset_ends_the_program, servers_go_on),
+                memory=(next_statement_sees_it_empty, files_of_a_pattern))

@@ -132,6 +132,7 @@ def forgotten_transaction(workspace):
         assert web.cancel(held) is False
 
         forget(holder)
+        waiter.kill()  # it would start a replacement for its node
         leader.kill()
         near.kill()
         wait_until(lambda: far.status()["state"] == "no_quorum", "the loss of the quorum")

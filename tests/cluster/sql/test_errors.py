@@ -111,7 +111,7 @@ def permission_denied(workspace):
 
 
 def missing_quorum(workspace):
-    cluster = Cluster(workspace, 3, "election_timeout_ms = 600\nheartbeat_ms = 60\n")
+    cluster = Cluster(workspace, 3)
     try:
         one = cluster.servers[0].start()
         waiting = one.run("status", "--wait", "healthy", "--timeout", "300", check=False)
@@ -157,7 +157,7 @@ def missing_quorum(workspace):
 
 def node_that_was_added_keeps_its_vote(workspace):
     """A cluster of three that a fourth joins; then that one stops, and later another. Two of four are no majority, and the error says so."""
-    cluster = Cluster(workspace, 4, "election_timeout_ms = 600\nheartbeat_ms = 60\n")
+    cluster = Cluster(workspace, 4)
     one, two, three, four = cluster.servers
     try:
         for server in (one, two, three):

@@ -13,7 +13,6 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness import BIN, Cluster, Server, host_environment, read_plain, scenes, wait_until  # noqa: E402
 from harness.hosts import Python, Refused  # noqa: E402
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 NO_SYNC_POINT = "image.sync_point:delay_ms=3600000"
 ROWS = 40
 FIRST = "first"  # which batch: the one with the first entry, so that nothing of the log can be read
@@ -24,7 +23,7 @@ def ids(server):
 
 
 def formed(workspace, **environment_of_node_3):
-    cluster = Cluster(workspace, 3, FAST)
+    cluster = Cluster(workspace, 3)
     for server in cluster.servers[:2]:
         server.start()
     last = cluster.servers[2].start(**environment_of_node_3)

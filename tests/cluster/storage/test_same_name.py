@@ -6,7 +6,6 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import BIN, EXTENSION, Cluster, host_environment, read_plain, scaled, scenes  # noqa: E402
 
-FAST = "election_timeout_ms = 600\nheartbeat_ms = 60\n"
 ROUNDS = scaled(3, 20, 60)
 
 HOST = r"""
@@ -40,7 +39,7 @@ def kill_after_drop_and_create(workspace):
 
 def node_that_was_away(workspace):
     """It gets drop and create of one name in one go, several times over."""
-    cluster = Cluster(workspace, 3, FAST).start()
+    cluster = Cluster(workspace, 3).start()
     try:
         cluster.wait_healthy()
         leader = cluster.leader()
