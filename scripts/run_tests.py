@@ -11,7 +11,10 @@ import re
 import subprocess
 import sys
 
+import run_record
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+TESTS_FAILED = 8  # an exit code of ctest
 LINES_SHOWN = 40  # of what a failed test printed
 
 
@@ -67,14 +70,20 @@ def read(path):
 def tell(text):
     """Prints, and keeps for the end of the whole run."""
     print(text, flush=True)
-    if os.environ.get("FAILURES"):
-        with open(os.environ["FAILURES"], "a", encoding="utf-8") as file:
-            file.write(text + "\n")
+    run_record.tell_at_end(text)
+
+
+def only_failed(preset):
+    """The words of ctest for .ci/run --failed. If a test that has failed cannot be found now, the whole step runs."""
+    if not (names := run_record.failed_before()):
+        return []
+    listed = subprocess.run(["ctest", "--preset", preset, "-N"], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=True).stdout
+    return ["-R", f"^({'|'.join(names)})$"] if set(names) <= set(listed.split()) else []
 
 
 def main(preset, *words):
     # Two tests for each processor, unless `words` has a -j.
-    status, tests, failed = run(preset, 2 * len(os.sched_getaffinity(0)), words)
+    status, tests, failed = run(preset, 2 * len(os.sched_getaffinity(0)), [*words, *only_failed(preset)])
     print(f"\nThe tests took {sum(test.cpu_seconds for test in tests):.0f} s of CPU time. The slowest:")
     for test in sorted(tests, key=lambda test: -test.seconds)[:10]:
         print(f"{test.seconds:7.1f} s  {test.cpu_seconds:5.1f} s of CPU  {test.name}")
@@ -86,6 +95,8 @@ def main(preset, *words):
     for name in failed:
         text = f"failed after {known[name].seconds:.0f} s; the end of what it printed:\n{known[name].end()}" if name in known else "did not run"
         tell(f"\n== {preset}: {name} {text}")
+    if status != 0:
+        run_record.note_failed(failed if status == TESTS_FAILED else [])
     return status
 
 

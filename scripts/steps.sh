@@ -1,7 +1,7 @@
 # The steps of a run, and how long each took. Sourced by scripts/check and by .ci/run, which runs scripts/check: together they fill one table, and
 # who began it prints it at its end, also when a step failed. What the runners kept of failed tests in $FAILURES stands last.
 #   step NAME          ends the step before it and begins the next
-#   must COMMAND ...   ends the run when it fails
+#   must COMMAND ...   ends the run with the exit code 3 when it fails
 
 begun=0
 name=""
@@ -21,7 +21,7 @@ step() {
 must() {
   "$@" && return
   echo "failed: $*" >&2
-  exit 1
+  exit 3
 }
 
 print_steps() {

@@ -3,10 +3,20 @@
 # With HQL_LIST=1 they install, build and run nothing. They print a line for each test that they select; the presets must be configured.
 # shellcheck source=scripts/steps.sh
 . scripts/steps.sh
+# shellcheck source=scripts/run_record.sh
+. scripts/run_record.sh
 
 failed=0
 # Most Python tests wait more than they compute, but all share one disk.
 workers=${HQL_WORKERS:-$(($(nproc) < 4 ? 5 * $(nproc) : 16))}
+# Compilers, browsers, applications and fault tests compute more than they wait. So they have fewer workers, and no other test runs beside them.
+# shellcheck disable=SC2034  # the callers use it
+few_workers=$(((2 * workers + 4) / 5))
+
+fail() {
+  failed=1
+  return 1
+}
 
 listing() { [ -n "${HQL_LIST:-}" ]; }
 
@@ -18,6 +28,7 @@ configure() { must run cmake --preset "$1" --log-level=WARNING; }
 
 # build PRESET [TARGET ...]
 build() {
+  is_needed "$1" || { echo "no test is left for this build"; return; }
   configure "$1"
   must run cmake --build --preset "$1" ${2:+--target} "${@:2}"
 }
@@ -27,8 +38,8 @@ native_tests() {
   if listing; then
     scripts/run_tests.py "$@" -LE python -N | sed -n "s/^ *Test *#[0-9]*: /test $1 /p"
   else
-    scripts/run_tests.py "$@" -LE python
-  fi || failed=1
+    recorded "$1" scripts/run_tests.py "$@" -LE python
+  fi || fail
 }
 
 # python_tests PRESET [arguments of pytest]
@@ -41,8 +52,16 @@ python_tests() {
   else
     # Python compiles the files once here, and not in every worker at the same time. The run itself reports any error.
     [ -e build/collected.txt ] || scripts/pytest --collect-only -q >build/collected.txt
-    scripts/pytest -n "$workers" "${@:2}"
-  fi || failed=1
+    recorded "$1" scripts/run_pytest.py -n "$workers" "${@:2}"
+  fi || fail
 }
+
+# other_test COMMAND ...
+other_test() {
+  listing || recorded other "$@" || { printf '\n== failed: %s; its output is above\n' "$*" >>"$FAILURES"; fail; }
+}
+
+# earlier_release [NUMBER]: builds it, so that no test has to. 77: there is no git history, and its tests skip.
+earlier_release() { run scripts/build-release "$@" || [ $? = 77 ] || exit 3; }
 
 finish() { exit $failed; }

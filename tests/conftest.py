@@ -25,11 +25,12 @@ pytest.register_assert_rewrite("harness", "lock_contract", "applications",
 format_message = rewrite._format_assertmsg
 rewrite._format_assertmsg = lambda message: format_message(str(message))
 
-collect_ignore = [] if os.environ.get("HQL_SANITIZE") == "thread" else ["threads"]
+collect_ignore = [path for path, sanitizer in (("threads", "thread"), ("plugins/test_sanitizers.py", "address"))
+                  if os.environ.get("HQL_SANITIZE") != sanitizer]
 
 
 def pytest_addoption(pluginmanager):
-    for name in ("collection", "processes", "summary", "races"):
+    for name in ("collection", "processes", "summary", "sanitizers", "outcomes"):
         pluginmanager.import_plugin(f"plugins.{name}")
 
 

@@ -8,7 +8,7 @@ foreach(program bun cargo chromedriver chromium deno gem go helm micromamba ngin
 endforeach()
 
 # hql_add_test(<name> COMMAND ... [LABELS ...]): a ctest entry, under tests/house/supervise.py. Its timeout only catches a hang.
-# The label `slow` puts it into `scripts/check all`, and `soak` into scripts/soak.
+# The label `slow` puts it into `scripts/check all`, and `soak` into scripts/soak. With `slow` and `gate`, the gate of .ci/run has it.
 function(hql_add_test name)
   cmake_parse_arguments(ARG "" "" "COMMAND;LABELS" ${ARGN})
   set(timeout_s 1800)
@@ -43,6 +43,6 @@ else()
   hql_pytest(python "" "not slow and not outside and not soak and not analysis" -n 8)
   hql_pytest(python_slow slow "slow and not outside and not soak" -n 8)
   hql_pytest(python_attached slow "not soak" --attached -n 8)
-  hql_pytest(python_outside outside "outside and not soak" -n 4)
+  hql_pytest(python_outside outside "outside and not soak and not previous" -n 4)
   hql_pytest(python_soak soak "soak")
 endif()

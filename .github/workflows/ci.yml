@@ -1,4 +1,4 @@
-# Runs .ci/run on Debian 12.
+# Runs the gate and the full run of .ci/run on Debian 12, side by side.
 name: CI
 
 on:
@@ -16,8 +16,15 @@ concurrency:
 
 jobs:
   ci:
+    name: ${{ matrix.name }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 300
+    timeout-minutes: ${{ matrix.minutes }}
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {name: gate, argument: "", minutes: 90}
+          - {name: full, argument: full, minutes: 300}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -33,11 +40,14 @@ jobs:
           # The sanitizers of clang 14 and g++ 12 crash with more address randomization.
           sudo sysctl vm.mmap_rnd_bits=28
 
+      # The gate prefers the cache of a full run, which knows the files that clang-tidy has checked.
       - uses: actions/cache@v4
         with:
-          path: ${{ runner.temp }}/ccache
-          key: ccache-${{ github.sha }}
-          restore-keys: ccache-
+          path: ${{ runner.temp }}/cache
+          key: cache-${{ matrix.name }}-${{ github.sha }}
+          restore-keys: |
+            cache-full-
+            cache-gate-
 
       # --privileged: tests make namespaces and mount file systems. /dev: they use new loop devices.
       # --init: it reaps the servers that outlive their parents. /tmp is a volume, because the container's root is an overlay.
@@ -45,7 +55,8 @@ jobs:
       - name: Run .ci/run
         run: |
           docker run --rm --init --privileged --volume /dev:/dev --volume /tmp \
-            --volume "$GITHUB_WORKSPACE:/checkout:ro" --volume "$RUNNER_TEMP/ccache:/ccache" \
+            --volume "$GITHUB_WORKSPACE:/checkout:ro" --volume "$RUNNER_TEMP/cache/ccache:/ccache" \
+            --volume "$RUNNER_TEMP/cache/releases:/root/.cache/hiqlite/releases" \
             --env CCACHE_DIR=/ccache --env CCACHE_MAXSIZE=2G --env LANG=C.UTF-8 \
-            debian:12 sh -ec 'cp -R /checkout /libhiqlite; exec /libhiqlite/.ci/run'
-          sudo chown -R "$USER" "$RUNNER_TEMP/ccache"
+            debian:12 sh -ec 'cp -R /checkout /libhiqlite; exec /libhiqlite/.ci/run ${{ matrix.argument }}'
+          sudo chown -R "$USER" "$RUNNER_TEMP/cache"

@@ -191,4 +191,4 @@ def five_nodes(workspace):
     run(workspace, 5, "full", KINDS if SECONDS else OF_BOTH + OF_FIVE)
 
 
-SCENES = scenes(three_nodes, five_nodes, outside=True)
+SCENES = scenes(three_nodes, five_nodes, outside=True, gate=(three_nodes,))

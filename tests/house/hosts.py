@@ -25,8 +25,8 @@ def environment(**extra):
     if SANITIZE:
         env["LD_PRELOAD"] = os.environ["HQL_SANITIZER_RUNTIME"]
         env["HQL_NO_DEEPBIND"] = "1"
-        env["ASAN_OPTIONS"] = "detect_leaks=0:abort_on_error=1"
-        env["UBSAN_OPTIONS"] = "print_stacktrace=1"
+        env.setdefault("ASAN_OPTIONS", "detect_leaks=0:abort_on_error=1")
+        env.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
         env["TSAN_OPTIONS"] = "halt_on_error=1:abort_on_error=1"
     env.update(extra)
     return env

@@ -1,11 +1,12 @@
 """clang-tidy on the product and clang-format on everything, as errors (tests/house/test_linters.py).
 
-usage: static_analysis.py tidy|format|write [FILE ...]     FILE: default all
+usage: static_analysis.py tidy|changed|format|write [FILE ...]     FILE: default all
 
 `tidy` runs the checks of .clang-tidy but for LEFT_OUT on what the build (HQL_BUILD) compiles for the product, files that are compiled as one
 also checked as one (HQL_TOGETHER). It also reports what clang does not compile, such as a broken thread-safety annotation. A clean result is
-kept beside the compiler cache, under a hash of all that went into it. `format` compares every C++ file with what clang-format makes of it,
-and keeps clean results too. `write` (scripts/format) makes it so.
+kept beside the compiler cache, under a hash of all that went into it. `changed` is `tidy` for the files that have changed since it last
+passed on all of them (changed_files.py). `format` compares every C++ file with what clang-format makes of it, and keeps clean results too.
+`write` (scripts/format) makes it so.
 """
 import concurrent.futures
 import functools
@@ -19,6 +20,7 @@ import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, "tests"))
+import changed_files  # noqa: E402
 from tidy import read_tree  # noqa: E402
 
 LEFT_OUT = (
@@ -162,10 +164,23 @@ def write(name):
     return name, done.returncode == 0, done.stderr
 
 
+def product_files():
+    return [name for name in files((".h", ".cc")) if name.split("/")[0] in PRODUCT]
+
+
+def changed_units():
+    names, since = changed_files.changed(clean_results("clang-tidy-files"), ROOT, product_files())
+    print(f"{len(names)} files of the product have changed {since}", flush=True)
+    return changed_files.units_with(ROOT, names, units(PRODUCT))
+
+
 def main(what, names):
-    work = {"tidy": cached_tidy, "format": formatted, "write": write}[what]
+    work = {"tidy": cached_tidy, "changed": cached_tidy, "format": formatted, "write": write}[what]
+    checked = {}  # for the record; read before the check, because somebody may edit a file meanwhile
     if not names and what == "tidy":
-        names = units(PRODUCT)
+        names, checked = units(PRODUCT), changed_files.keys_of(ROOT, product_files())
+    elif not names and what == "changed":
+        names = changed_units()
     elif not names:
         names = files((".h", ".cc", ".c"))
     failed = 0
@@ -176,6 +191,8 @@ def main(what, names):
             failed += 1
             print(f"{name}:\n{text}", flush=True)
     print(f"{what}: {len(names)} files, {failed} with findings" + ("; scripts/format writes them" if failed and what == "format" else ""))
+    if checked and not failed:
+        changed_files.record_clean(clean_results("clang-tidy-files"), checked)
     return 1 if failed else 0
 
 

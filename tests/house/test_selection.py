@@ -1,4 +1,4 @@
-"""Every test runs: pytest knows each scene, and .ci/run or scripts/soak selects each test of pytest and of ctest."""
+"""Every test runs: pytest knows each scene, and the gate, the full run or scripts/soak selects each test of pytest and of ctest."""
 import ast
 import os
 import subprocess
@@ -14,7 +14,7 @@ INSTALLED = {"pytest", "_pytest", "msgpack", "yaml"}  # by `scripts/setup tests`
 
 def listed(commands):
     """{(how it runs, test)} for these commands of a shell (scripts/testing.sh)."""
-    env = {name: value for name, value in os.environ.items() if not name.startswith(("HQL_", "PYTEST_", "STEPS", "FAILURES"))}
+    env = {name: value for name, value in os.environ.items() if not name.startswith(("HQL_", "CI_", "PYTEST_", "STEPS", "FAILURES"))}
     done = subprocess.run(["bash", "-c", commands], cwd=ROOT, env=env | {"HQL_LIST": "1"}, capture_output=True, text=True, check=False)
     assert done.returncode == 0, f"a command fails, or selects no test:\n{done.stdout[-2000:]}{done.stderr}"
     return {tuple(line.split(" ", 2)[1:]) for line in done.stdout.splitlines() if line.startswith("test ")}
@@ -35,10 +35,14 @@ def test_some_command_selects_each_test():
             subprocess.run(["cmake", "--preset", preset], cwd=ROOT, check=True)
     every = names(existing("python_tests tsan -m ''", *(f"native_tests {preset}" for preset in PRESETS)))  # only tsan has tests/threads
     again = existing("python_tests release -m '' --attached", "python_tests dev -m 'memory and not soak'", "python_tests tsan -m threads")
-    in_ci, in_soak = listed(".ci/run"), listed("scripts/soak all")
+    in_gate, in_full, in_soak = listed(".ci/run"), listed(".ci/run full"), listed("scripts/soak all")
+    in_ci = in_gate | in_full
+    assert not sorted(in_gate & in_full), "the full run has only the rest"
+    assert not sorted(listed("scripts/check all") - in_ci)
     assert not sorted(every - names(in_ci | in_soak))
     assert not sorted(again - in_ci - in_soak), "these do not run in the way that their marker promises"
     assert every - names(in_ci) and every - names(in_soak), "the check can fail: neither command has all tests"
+    assert any(how == "dev" and "/mount/" in name for how, name in in_gate), "the gate runs the mount under the address sanitizer"
 
 
 def unused_scenes(text):

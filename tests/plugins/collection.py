@@ -1,16 +1,24 @@
-"""Makes a test of each scene that a file lists in SCENES (scenes() in tests/cluster/harness/)."""
+"""Makes a test of each scene that a file lists in SCENES (scenes() in tests/cluster/harness/), and marks the cheap tests."""
 import functools
 import inspect
 import os
 import re
 import zlib
 
+import cpu_times
 import pytest
 
 
-def is_short(item):
-    """Whether plain scripts/check runs the test."""
-    return not {"slow", "outside", "soak", "analysis"} & markers_of(item)
+def kind_of(item):
+    """The kind of this run of the test. Each kind has its own row in tests/cpu_times.tsv. Plain scripts/check runs the kind `short`."""
+    markers = markers_of(item)
+    if "analysis" in markers:
+        return "analysis"
+    if sanitizer := os.environ.get("HQL_SANITIZE"):
+        return {"address": "memory", "thread": "threads"}[sanitizer]
+    if item.config.getoption("--attached"):
+        return "attached"
+    return next((kind for kind in ("soak", "outside", "slow") if kind in markers), "short")
 
 
 def markers_of(item):
@@ -46,10 +54,21 @@ def pytest_pycollect_makeitem(collector, name, obj):
     return [item_of(collector, scene, markers) for scene, markers in obj.items()] if name == "SCENES" else None
 
 
+def mark_cheap(items):
+    """The gate has the cheapest tests of some kinds. A test without a row is new, and counts as cheap."""
+    costly = cpu_times.beyond_budget(cpu_times.read(cpu_times.TABLE), cpu_times.BUDGETS)
+    for item in items:
+        if kind_of(item) in cpu_times.BUDGETS and "soak" not in markers_of(item) and (kind_of(item), item.nodeid) not in costly:
+            item.add_marker("cheap")
+
+
+@pytest.hookimpl(hookwrapper=True)
 def pytest_collection_modifyitems(config, items):
+    mark_cheap(items)  # before -m selects, and before xdist changes the names
+    yield
     if config.getoption("--attached"):
         config.hook.pytest_deselected(items=[item for item in items if "attached" not in markers_of(item)])
         items[:] = [item for item in items if "attached" in markers_of(item)]
     if hasattr(config, "workerinput"):
         # Groups come first and short tests last, so that all workers end together. The hash keeps the heavy scenes of one file apart.
-        items.sort(key=lambda item: (is_short(item), "xdist_group" not in markers_of(item), zlib.crc32(item.nodeid.encode())))
+        items.sort(key=lambda item: (kind_of(item) == "short", "xdist_group" not in markers_of(item), zlib.crc32(item.nodeid.encode())))

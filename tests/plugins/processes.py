@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 import supervise
 from _pytest.runner import runtestprotocol
-from plugins.collection import is_short, markers_of
+from plugins.collection import kind_of, markers_of
 
 WORKSPACE = pytest.StashKey()
 LOG_LINES, LOG_BYTES = 40, 1 << 16
@@ -108,7 +108,7 @@ def run_apart(item):
     reports = [item.ihook.pytest_report_from_serializable(config=item.config, data=each) for each in data]
     if trouble:
         reports = [report for report in reports if report.failed] + [pytest.TestReport(item.nodeid, item.location, {}, "failed", trouble, "call")]
-    reports[-1].user_properties = [("cpu_seconds", round(cpu_seconds, 2)), ("short", is_short(item))]
+    reports[-1].user_properties = [("cpu_seconds", round(cpu_seconds, 2)), ("kind", kind_of(item))]
     return reports
 
 

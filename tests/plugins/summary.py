@@ -1,4 +1,4 @@
-"""Ends a run with the CPU times of its tests. Keeps the failures, and a note on skipped mounts, for the end of the script (scripts/steps.sh)."""
+"""Ends a run with the CPU times of its tests. Keeps a note on skipped mounts for the end of the script (scripts/steps.sh)."""
 import os
 
 from support.mount import SKIPPED
@@ -25,7 +25,7 @@ def pytest_terminal_summary(terminalreporter):
         for seconds, name in costs[:SHOWN]:
             write(f"{seconds:6.1f} s  {name}")
     for seconds, name in costs:
-        if facts[name]["short"] and seconds > SHORT_CPU_S and not os.environ.get("HQL_SANITIZE"):
+        if facts[name]["kind"] == "short" and seconds > SHORT_CPU_S:
             write(f"note: {name} took {seconds:.0f} s of CPU time; above {SHORT_CPU_S} s a test should have the marker `slow`")
     notes = notes_on_mounts(stats.get("skipped", ()))
     for note in notes:
@@ -33,6 +33,3 @@ def pytest_terminal_summary(terminalreporter):
     if os.environ.get("FAILURES"):
         with open(os.environ["FAILURES"], "a", encoding="utf-8") as file:
             file.writelines(f"\n{note}\n" for note in notes)
-            for report in [*stats.get("failed", ()), *stats.get("error", ())]:
-                print(f"\n== {os.path.basename(os.environ['HQL_BUILD'])}: {report.nodeid} failed; its logs are above",
-                      *report.longreprtext.splitlines()[:60], sep="\n", file=file)

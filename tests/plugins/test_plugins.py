@@ -41,9 +41,9 @@ def played(workspace, scenes, *words, **variables):
 
 
 def test_failure_shows_its_values_and_the_log(workspace):
-    outcomes, text = played(workspace, "fails, changes, passes", FAILURES=f"{workspace.path}/failures")
+    outcomes, text = played(workspace, "fails, changes, passes", "--outcomes=outcomes.json")
     assert outcomes == {"fails": "FAILED", "changes": "PASSED", "passes": "PASSED"}
-    assert "assert 1 == 2" in text and "assert 1 == 2" in Path(workspace.path, "failures").read_text()
+    assert "assert 1 == 2" in text and "assert 1 == 2" in Path(workspace.path, "outcomes.json").read_text()
     assert str(list(range(200))) in text
     (kept,) = Path(workspace.path).glob("hql-*")
     assert str(kept) in text and (kept / "node1.toml.log").read_text().splitlines()[-1] in text

@@ -28,14 +28,14 @@ if(TARGET hql_node)
   foreach(bug answer_before_sync lease_given_to_two absent_too_early fence_ignored log_is_kept successor_outlives_failure
       begins_on_barrier released_lease_stays returned_lease_stays no_drift_margin new_leader_no_wait new_leader_waits_default
       reader_waits_for_log)
-    hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator slow)
+    hql_add_test(sim_planted_${bug} COMMAND $<TARGET_FILE:sim_planted> ${bug} LABELS simulator slow gate)
   endforeach()
 
   # sim_seeds(<name> <thousands of tasks> <seeds of scripts/soak> [options of sim]). The cost of a seed changes with each change
   # of the nodes, so CI has a budget of tasks. A seed is the same run in every build, so a sanitizer gets one.
   function(sim_seeds name tasks seeds_of_soak)
     set(search --seeds 100 --tasks ${tasks}000)
-    set(labels unit slow)
+    set(labels unit slow gate)
     if(HQL_SANITIZE)
       set(search --seeds 1)
       math(EXPR seeds_of_soak "${seeds_of_soak} / 20")

@@ -1,4 +1,4 @@
-"""tests/plugins/races.py fails a scene whose server has a data race, although the scene kills that server and passes."""
+"""tests/plugins/sanitizers.py fails a scene whose server has a data race, although the scene kills that server and passes."""
 import re
 import subprocess
 
