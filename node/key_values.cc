@@ -5,6 +5,8 @@
 #include <utility>
 
 #include "kv/core.h"
+#include "node/cluster/members.h"
+#include "node/cluster/peers.h"
 
 namespace node {
 namespace {

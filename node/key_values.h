@@ -12,17 +12,22 @@
 #include <string_view>
 #include <vector>
 
+#include "base/ids.h"
 #include "base/mutex.h"
 #include "kv/file.h"
 #include "kv/request.h"
-#include "node/cluster/members.h"
-#include "node/cluster/peers.h"
 
 namespace kv {
 class Core;
 }
 
 namespace node {
+
+class Members;
+class Peers;
+class Site;
+struct Frame;
+struct Peer;
 
 class KeyValues {
  public:

@@ -13,7 +13,7 @@
 #include "base/entry.h"
 #include "base/ids.h"
 #include "cache/state.h"
-#include "node/storage/meta.h"
+#include "node/storage/catalogue.h"
 #include "pages/tx.h"
 
 namespace node {

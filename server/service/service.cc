@@ -12,6 +12,7 @@
 #include "exec/request.h"
 #include "exec/submit.h"
 #include "node/cluster/member_order.h"
+#include "raft/status.h"
 #include "server/activity/cluster_activity.h"
 #include "server/activity/node_activity.h"
 #include "server/audit/calls.h"

@@ -10,6 +10,7 @@
 #include "base/text/utc_time.h"
 #include "base/version.h"
 #include "node/key_values.h"
+#include "raft/status.h"
 #include "server/api/admin/warnings.h"
 #include "server/service/backup/backups.h"
 #include "server/service/service.h"
