@@ -25,9 +25,9 @@ def environment(**extra):
     if SANITIZE:
         env["LD_PRELOAD"] = os.environ["HQL_SANITIZER_RUNTIME"]
         env["HQL_NO_DEEPBIND"] = "1"
-        env.setdefault("ASAN_OPTIONS", "detect_leaks=0:abort_on_error=1")
-        env.setdefault("UBSAN_OPTIONS", "print_stacktrace=1")
-        env["TSAN_OPTIONS"] = "halt_on_error=1:abort_on_error=1"
+        for name, options in (("ASAN_OPTIONS", "detect_leaks=0:abort_on_error=1"), ("UBSAN_OPTIONS", "print_stacktrace=1"),
+                              ("TSAN_OPTIONS", "halt_on_error=1:abort_on_error=1")):
+            env[name] = f"{options} {env.get(name, '')}"  # tests/plugins/sanitizers.py says where the reports go
     env.update(extra)
     return env
 

@@ -11,8 +11,6 @@ import pytest
 
 ADDR_NO_RANDOMIZE = 0x40000
 HAS_REPORTED = "a sanitizer has reported"
-# What a host program leaks is not ours. The test binaries link the product statically, and look for leaks.
-OPTIONS = {"ASAN_OPTIONS": "detect_leaks=0 abort_on_error=1", "UBSAN_OPTIONS": "print_stacktrace=1", "TSAN_OPTIONS": ""}
 
 
 @pytest.fixture(autouse=bool(os.environ.get("HQL_SANITIZE")))
@@ -22,8 +20,8 @@ def no_sanitizer_report():
         ctypes.CDLL(None).personality(ADDR_NO_RANDOMIZE)
     with tempfile.TemporaryDirectory(prefix="hql-reports-") as folder:
         os.chmod(folder, 0o1777)  # some processes change their user
-        for name, options in OPTIONS.items():
-            os.environ[name] = f"{options} {os.environ.get(name, '')} log_path='{folder}/report'"
+        for name in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"):
+            os.environ[name] = f"{os.environ.get(name, '')} log_path='{folder}/report'"
         yield
         reports = [path.read_text(errors="replace") for path in sorted(Path(folder).iterdir())]
     if reports:

@@ -1,4 +1,5 @@
 """sanitizers.py fails a scene if one of its processes has a memory fault, although the scene ignores how that process ends."""
+import re
 import subprocess
 
 import pytest
@@ -26,5 +27,5 @@ def test_report_of_any_process_fails_the_scene(workspace):
     program = f"{workspace.path}/program"
     subprocess.run(["clang-14", "-fsanitize=address,undefined", "-shared-libsan", "-xc", "-", "-o", program], input=PROGRAM, text=True, check=True)
     status, text = run_pytest(workspace, SCENES_OF_PROGRAM.format(program=program))
-    assert status == 1 and "3 passed, 2 errors" in text, text
+    assert status == 1 and re.findall(r"::(\w+) ERROR", text) == ["memory", "undefined"] and "3 passed" in text, text
     assert "heap-buffer-overflow" in text and "signed integer overflow" in text, text

@@ -64,7 +64,7 @@ def host_environment(**extra):
     if runtime:
         env["LD_PRELOAD"] = runtime
         env["HQL_NO_DEEPBIND"] = "1"
-        env.setdefault("ASAN_OPTIONS", "detect_leaks=0:abort_on_error=1")
+        env["ASAN_OPTIONS"] = "detect_leaks=0:abort_on_error=1 " + env.get("ASAN_OPTIONS", "")
         env.setdefault("TSAN_OPTIONS", "halt_on_error=0:exitcode=66")
     return env
 

@@ -2,7 +2,7 @@
 import os
 import signal
 
-from harness import PATIENCE, prepared, read_proc, scenes, wait_until
+from harness import PATIENCE, host_environment, prepared, read_proc, scenes, wait_until
 from mount.mounted import MOUNT, machines, start_python
 from run.launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, ask, descendant, finish, image, is_running, without_waits
 from support.mount import need_mount
@@ -43,7 +43,8 @@ sys.exit(sum(1 for _ in iter(lambda: signal.sigwait([signal.SIGRTMIN, signal.SIG
 """
     with machines(workspace, 1) as (_, (machine,)):
         for options in MOUNT, [*MOUNT, "--singleton", "one"]:
-            machine.run("sh", "-c", 'test -z "$LD_PRELOAD" && exit 7', options=options, code=7)
+            preloaded = machine.run("sh", "-c", 'printf %s "$LD_PRELOAD"; exit 7', options=options, code=7).stdout
+            assert preloaded == host_environment().get("LD_PRELOAD", "")
             assert "cannot run missing" in machine.run("missing", options=options, code=127).stderr
             assert "left processes behind" in machine.run("sh", "-c", "tail -f /dev/null &", options=options).stderr
             program = machine.start(PYTHON, "-c", counts, options=options)
