@@ -7,6 +7,7 @@ In the gate it repeats a failed test once, alone. If the test then passes, it is
 """
 import json
 import os
+import signal
 import subprocess
 import sys
 import tempfile
@@ -40,7 +41,13 @@ class Run(NamedTuple):
 
 def run(words: list[str]) -> Run:
     with tempfile.NamedTemporaryFile("r", encoding="utf-8", prefix="hql-outcomes-") as file:
-        status = subprocess.run([PYTEST, *words, f"--outcomes={file.name}"], check=False).returncode
+        with subprocess.Popen([PYTEST, *words, f"--outcomes={file.name}"]) as pytest:
+            try:
+                status = pytest.wait()
+            except KeyboardInterrupt:  # pytest has got it too, and ends its tests
+                signal.signal(signal.SIGINT, signal.SIG_DFL)
+                pytest.wait()
+                signal.raise_signal(signal.SIGINT)
         told = json.loads(file.read() or '{"outcomes": [], "is_complete": false}')
     outcomes = [Outcome(**each) for each in told["outcomes"]]
     if run_record.RECORD:

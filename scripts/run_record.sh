@@ -5,8 +5,26 @@
 #   times.tsv         the CPU time of each Python test, for scripts/cpu_times.py
 # scripts/run_record.py is the runners' side. Without $CI_RECORD, as in a plain scripts/check, nothing is recorded.
 
+# Two runs in one checkout would share their builds and their records.
+lock_checkout() {
+  listing && return
+  must mkdir -p build/ci
+  exec 9>build/ci/lock
+  flock --nonblock 9 || { echo "another run is active in this checkout; wait for it, or use another clone" >&2; exit 2; }
+}
+
+# The last line of a run. finish() sets `result`.
+conclude() {
+  case ${result:-} in
+    0) echo "result: passed" ;;
+    1) echo "result: FAILED. After a fix, \`.ci/run --failed\` repeats what has failed or did not run" ;;
+    *) echo "result: ENDED EARLY. \`.ci/run --failed\` goes on with what has failed or did not run" ;;
+  esac
+}
+
 # perform RUN
 perform() {
+  listing || trap 'print_steps; conclude' EXIT
   listing || local -x CI_RECORD=$PWD/build/ci/$1
   "$1"
   end_step
@@ -15,6 +33,7 @@ perform() {
 
 # begin RUN: forgets its last record.
 begin() {
+  lock_checkout
   must run rm -rf "build/ci/$1"
   must run mkdir -p "build/ci/$1"
   perform "$1"
@@ -26,6 +45,8 @@ has_work_left() { [ ! -e "$1/ended" ] || [ -n "$(find "$1" -name "${2:-*}.*.left
 # resume RUN ...: performs what these runs have left to do.
 resume() {
   local each recorded=0
+  ! listing || { echo "HQL_LIST does not work with --failed; the files build/ci/*/*.left name what is left" >&2; exit 2; }
+  lock_checkout
   for each in "$@"; do
     if [ ! -d "build/ci/$each" ]; then
       echo "$each: this checkout has no record of that run"

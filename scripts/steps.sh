@@ -26,8 +26,10 @@ must() {
 
 print_steps() {
   end_step
-  printf '\n%-40s seconds\n' step
-  awk -F '\t' '{ printf "%-40s %7d\n", $1, $2; all += $2 } END { printf "%-40s %7d\n", "all", all }' "$STEPS"
+  if [ -s "$STEPS" ]; then
+    printf '\n%-40s seconds\n' step
+    awk -F '\t' '{ printf "%-40s %7d\n", $1, $2; all += $2 } END { printf "%-40s %7d\n", "all", all }' "$STEPS"
+  fi
   cat "$FAILURES"
   rm -f "$STEPS" "$FAILURES"
 }

@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # How scripts/check, scripts/soak and .ci/run build and test. A failed test sets `failed`, and the run goes on.
-# With HQL_LIST=1 they install, build and run nothing. They print a line for each test that they select; the presets must be configured.
+# With HQL_LIST=1 they install, build and run nothing. They print a line for each test that they select, and configure a preset that is missing.
 # shellcheck source=scripts/steps.sh
 . scripts/steps.sh
 # shellcheck source=scripts/run_record.sh
@@ -24,7 +24,7 @@ listing() { [ -n "${HQL_LIST:-}" ]; }
 run() { listing || "$@"; }
 
 # configure PRESET
-configure() { must run cmake --preset "$1" --log-level=WARNING; }
+configure() { { listing && [ -e "build/$1/tests.env" ]; } || must cmake --preset "$1" --log-level=WARNING; }
 
 # build PRESET [TARGET ...]
 build() {
@@ -64,4 +64,5 @@ other_test() {
 # earlier_release [NUMBER]: builds it, so that no test has to. 77: there is no git history, and its tests skip.
 earlier_release() { run scripts/build-release "$@" || [ $? = 77 ] || exit 3; }
 
-finish() { exit $failed; }
+# shellcheck disable=SC2034  # for conclude()
+finish() { result=$failed && exit "$failed"; }

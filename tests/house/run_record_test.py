@@ -1,4 +1,5 @@
 """The gate's one repetition and .ci/run --failed: the real scripts, on a run of small tests that fail on demand."""
+import fcntl
 import os
 import shutil
 import subprocess
@@ -94,14 +95,14 @@ def test_failed_repeats_only_what_has_failed(workspace):
     assert tree.run("--failed") == (2, [])
     assert tree.run("full", "b.fails-once", "d.fails", "other.fails") == (1, ALL)
     assert tree.run("--failed", "d.fails", "other.fails") == (1, ["b", "d", "build", "other"])
-    assert tree.run("--failed", "other.fails") == (1, ["d", "other"])
-    assert tree.run("--failed") == (0, ["other"])
+    assert tree.run("--failed", "other.fails") == (1, ["d", "other"]) and "result: FAILED" in tree.end
+    assert tree.run("--failed") == (0, ["other"]) and tree.end.endswith("result: passed\n")
     assert tree.run("--failed") == (0, [])
 
 
 def test_failed_runs_what_did_not_run(workspace):
     tree = Tree(workspace)
-    assert tree.run("full", "build.fails") == (3, [*FIRST, "build"])
+    assert tree.run("full", "build.fails") == (3, [*FIRST, "build"]) and "ENDED EARLY" in tree.end
     assert tree.run("--failed", "later.fails") == (1, ALL[4:])
     inner = tree.path / "tests" / "test_inner.py"
     inner.write_text("broken(")
@@ -110,3 +111,12 @@ def test_failed_runs_what_did_not_run(workspace):
     assert tree.run("--failed", "later.fails") == (1, ["build", "later", "lint"])
     inner.write_text(TESTS.replace("test_it", "test_renamed"))
     assert tree.run("--failed") == (0, ["build", "later", "lint"])
+
+
+def test_second_run_in_a_checkout_is_refused(workspace):
+    tree = Tree(workspace)
+    assert tree.run("full", "other.fails") == (1, ALL)
+    with open(tree.path / "build" / "ci" / "lock") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        assert tree.run("full") == (2, []) and "another run is active" in tree.end
+    assert tree.run("--failed") == (0, ["other"])

@@ -8,6 +8,8 @@ import zlib
 import cpu_times
 import pytest
 
+COSTLY = pytest.StashKey()
+
 
 def kind_of(item):
     """The kind of this run of the test. Each kind has its own row in tests/cpu_times.tsv. Plain scripts/check runs the kind `short`."""
@@ -37,6 +39,10 @@ def pytest_sessionstart(session):
 
 def pytest_configure(config):
     os.environ["HQL_TEST_ATTACHED"] = "1" if config.getoption("--attached") else ""
+    try:
+        config.stash[COSTLY] = cpu_times.beyond_budget(cpu_times.read(cpu_times.TABLE), cpu_times.BUDGETS)
+    except cpu_times.TableError as error:
+        raise pytest.UsageError(str(error)) from None
 
 
 def item_of(module, scene, markers):
@@ -54,9 +60,8 @@ def pytest_pycollect_makeitem(collector, name, obj):
     return [item_of(collector, scene, markers) for scene, markers in obj.items()] if name == "SCENES" else None
 
 
-def mark_cheap(items):
+def mark_cheap(items, costly):
     """The gate has the cheapest tests of some kinds. A test without a row is new, and counts as cheap."""
-    costly = cpu_times.beyond_budget(cpu_times.read(cpu_times.TABLE), cpu_times.BUDGETS)
     for item in items:
         if kind_of(item) in cpu_times.BUDGETS and "soak" not in markers_of(item) and (kind_of(item), item.nodeid) not in costly:
             item.add_marker("cheap")
@@ -64,7 +69,7 @@ def mark_cheap(items):
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_collection_modifyitems(config, items):
-    mark_cheap(items)  # before -m selects, and before xdist changes the names
+    mark_cheap(items, config.stash[COSTLY])  # before -m selects, and before xdist changes the names
     yield
     if config.getoption("--attached"):
         config.hook.pytest_deselected(items=[item for item in items if "attached" not in markers_of(item)])
