@@ -23,6 +23,7 @@
 #include "node/forward/executor.h"
 #include "node/storage/catalogue.h"
 #include "pages/image_status.h"
+#include "raft/config.h"
 #include "vfs/gate.h"
 
 // A quarter of the product includes this file. So it only declares what its calls pass by pointer or return.
@@ -51,6 +52,8 @@ struct Parts {
   // Whether a process of this machine lives, and leaves the renewal of this session to the node; on the loop lane.
   std::function<bool(const cache::Session&)> keeps_session = {};
   bool knows_lease_time = true;  // false: it acts as a release without `read_lease_ms`; tests mix releases with it
+  // This node, as the leader, has committed a change of the configuration; on the loop lane.
+  std::function<void(const raft::Configuration& before, const raft::Configuration& after)> members_changed = {};
 };
 
 struct MemberStatus {

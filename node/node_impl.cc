@@ -115,6 +115,7 @@ Status NodeImpl::recover(pages::ImageFactory& images, bool belongs) {
   if (floor.configuration) rooms_->members.begin(floor.at.index, *floor.configuration);
   for (const base::Entry& entry : recovered.restored.entries)
     if (entry.id.index <= applied && entry.kind == base::EntryKind::kConfig) rooms_->members.committed(entry);
+  if (!recovered.restored.entries.empty()) rooms_->members.started_with(recovered.restored.entries.back().id.index);
   rooms_->databases.restore(recovered);
   rooms_->statements.restore(std::move(recovered.commands));
   rooms_->log_budget.begin(recovered.restored, data_dir_.opened.log->bytes());

@@ -24,12 +24,30 @@ void Members::committed(const base::Entry& entry) {
   configurations_.emplace_back(entry.id.index, std::move(*configuration));
   came_while_behind_ = hub_.lags();
   const raft::Configuration& now = configurations_.back().second;
+  note_leadership();
   if (now.joint()) return;
+  report_change(entry.id);
   std::string voters;
   for (const raft::MemberInfo& info : now.voters)
     voters += (voters.empty() ? "" : ", ") + std::to_string(info.member.id.value);
   site_.events.add_from_log(entry.id.index, "member",
                             "voters are " + voters + ", learners " + std::to_string(now.learners.size()));
+}
+
+bool Members::note_leadership() {
+  if (!driver_.has_core() || !driver_.core().is_leader()) return false;
+  led_term_ = driver_.core().term();
+  return true;
+}
+
+// The leader that has proposed a change reports it, also if it has stepped down since. A later leader reports a change that it had
+// to commit itself. That excludes entries from before its start: a restart forgets which of them were committed.
+void Members::report_change(base::LogId entry) {
+  const bool is_inherited = note_leadership() && entry.index > restored_;
+  if (!site_.parts.members_changed || (entry.term != led_term_ && !is_inherited)) return;
+  const auto before = std::find_if(std::next(configurations_.rbegin()), configurations_.rend(),
+                                   [](const auto& each) { return !each.second.joint(); });
+  if (before != configurations_.rend()) site_.parts.members_changed(before->second, configurations_.back().second);
 }
 
 std::optional<raft::Configuration> Members::at(Index index) const {
@@ -82,6 +100,7 @@ void Members::connect() {
 }
 
 void Members::let_in() {
+  note_leadership();
   std::erase_if(invited_, [this](const auto& each) { return each.second.until < site_.now(); });
   const raft::Status status = driver_.core().status();
   std::vector<raft::MemberInfo> connected;
@@ -135,6 +154,7 @@ bool Members::may_enter(const Peer& peer) {
 }
 
 base::Status Members::carry_out(const MemberOrder& order) {
+  note_leadership();
   const auto peer = peers_.all().find(order.id);
   if (order.act == MemberAct::kPromote && peer != peers_.all().end() && peer->second.hello.learner_only)
     return base::make_error(Code::kMisuse, site_.node_name(order.id) +

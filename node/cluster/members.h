@@ -23,6 +23,8 @@ class Members {
 
   // A committed entry of a configuration, in order.
   void committed(const base::Entry& entry);
+  // The log reached so far when the node started.
+  void started_with(base::Index last) { restored_ = last; }
   // The log begins anew: with this first entry, or after an entry where this configuration was in force.
   void begin(base::Index index, const raft::Configuration& configuration) {
     configurations_ = {{index, configuration}};
@@ -64,6 +66,9 @@ class Members {
     MemberOrder order;
     base::Micros until = 0;
   };
+  // Whether this node leads now. It then remembers the term.
+  bool note_leadership();
+  void report_change(base::LogId entry);
   [[nodiscard]] bool was_member(base::Member member) const;
   [[nodiscard]] bool may_enter(const Peer& peer);
   base::Status invite(const MemberOrder& order);
@@ -72,6 +77,8 @@ class Members {
   Site& site_;
   Hub& hub_;
   Driver& driver_;
+  base::Index restored_;
+  base::Term led_term_;  // the last term in which this run of the node has led
   const Bootstrap& bootstrap_;
   MetaStore& meta_;
   Peers& peers_;

@@ -1,13 +1,12 @@
 // Records on the leader how the committed members change, also when no operator has asked: a node joins, or replaces a lost one.
 #pragma once
 
-#include "base/lane.h"
-#include "node/node.h"
+#include "raft/config.h"
 #include "server/audit/log.h"
 
 namespace audit {
 
-// Call it after Node::start(). It looks at the node on `loop`, until that lane stops.
-void watch_members(node::Node& node, base::Lane& loop, const SharedLog& log);
+// One line for each member that differs. For node::Parts::members_changed; loop lane.
+void record_members(Log& log, const raft::Configuration& before, const raft::Configuration& after);
 
 }  // namespace audit

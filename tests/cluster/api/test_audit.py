@@ -268,6 +268,19 @@ def members(workspace):
     assert joined == ["3", "2"] and not lines(file_of(cluster.servers[1])), "a restart and a follower record nothing"
 
 
+def quick_changes_are_recorded_once(workspace):
+    cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
+    leader, (heir, other) = cluster.leader(), cluster.followers()
+    leader.run("status", "--wait", "redundant")
+    leader.execute(f"SELECT hql_member_demote({other.node_id}), hql_member_promote({other.node_id})")
+    committed = leader.status()["commit_index"]
+    wait_until(lambda: heir.status()["applied_index"] >= committed, "the next leader to know of the changes")
+    cluster.stop()  # each leader hands over
+    cluster.start().wait_healthy().stop()
+    roles = {server: [each["details"]["role"] for each in lines(file_of(server), "member_changed")] for server in cluster.servers}
+    assert roles == {leader: ["learner", "voter"], heir: [], other: []}, roles
+
+
 def voter_is_replaced_and_leader_leaves(workspace):
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     leader, lost = cluster.leader(), cluster.followers()[0]
@@ -365,5 +378,6 @@ def other_places(workspace):
 
 SCENES = scenes(logins, flood_is_counted_and_hides_nothing_else, over_http, functions_of_owner_attached_and_remote, commands_with_and_without_a_node,
                 text_stays_text, rotation, other_places,
-                slow=(broken_download_and_cancel, members, voter_is_replaced_and_leader_leaves, file_of_another_program_is_kept, full_disk),
+                slow=(broken_download_and_cancel, members, quick_changes_are_recorded_once, voter_is_replaced_and_leader_leaves,
+                      file_of_another_program_is_kept, full_disk),
                 memory=(text_stays_text,), threads=(over_http,))
