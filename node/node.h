@@ -52,8 +52,9 @@ struct Parts {
   // Whether a process of this machine lives, and leaves the renewal of this session to the node; on the loop lane.
   std::function<bool(const cache::Session&)> keeps_session = {};
   bool knows_lease_time = true;  // false: it acts as a release without `read_lease_ms`; tests mix releases with it
-  // This node, as the leader, has committed a change of the configuration; on the loop lane.
-  std::function<void(const raft::Configuration& before, const raft::Configuration& after)> members_changed = {};
+  // This node, as the leader, has committed a change of the configuration in that entry; on the loop lane.
+  std::function<void(base::Index, const raft::Configuration& before, const raft::Configuration& after)>
+      members_changed = {};
 };
 
 struct MemberStatus {

@@ -398,8 +398,9 @@ Status RealNode::run(node::Config config) {
   node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
   parts.expects_import = [this] { return is_marked(data_dir_, kImporters); };
   parts.keeps_session = [this](const cache::Session& session) { return is_session_marked(data_dir_, session.boot); };
-  parts.members_changed = [this](const raft::Configuration& before, const raft::Configuration& after) {
-    audit::record_members(*audit_, before, after);
+  parts.members_changed = [this](base::Index index, const raft::Configuration& before,
+                                 const raft::Configuration& after) {
+    audit::record_members(*audit_, index, before, after);
   };
   use_start_room(data_dir());
   ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed

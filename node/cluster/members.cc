@@ -47,7 +47,8 @@ void Members::report_change(base::LogId entry) {
   if (!site_.parts.members_changed || (entry.term != led_term_ && !is_inherited)) return;
   const auto before = std::find_if(std::next(configurations_.rbegin()), configurations_.rend(),
                                    [](const auto& each) { return !each.second.joint(); });
-  if (before != configurations_.rend()) site_.parts.members_changed(before->second, configurations_.back().second);
+  if (before != configurations_.rend())
+    site_.parts.members_changed(entry.index, before->second, configurations_.back().second);
 }
 
 std::optional<raft::Configuration> Members::at(Index index) const {

@@ -30,10 +30,8 @@ def names(tests):
 
 @pytest.mark.analysis
 def test_some_command_selects_each_test():
-    for preset in PRESETS:
-        if not (ROOT / "build" / preset / "tests.env").exists():
-            subprocess.run(["cmake", "--preset", preset], cwd=ROOT, check=True)
-    every = names(existing("python_tests tsan -m ''", *(f"native_tests {preset}" for preset in PRESETS)))  # only tsan has tests/threads
+    native = (f"configure {preset}; native_tests {preset}" for preset in PRESETS)
+    every = names(existing(*native, "python_tests tsan -m ''"))  # only tsan has tests/threads
     again = existing("python_tests release -m '' --attached", "python_tests dev -m 'memory and not soak'", "python_tests tsan -m threads")
     in_gate, in_full, in_soak = listed(".ci/run"), listed(".ci/run full"), listed("scripts/soak all")
     in_ci = in_gate | in_full

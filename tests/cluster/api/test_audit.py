@@ -272,6 +272,7 @@ def quick_changes_are_recorded_once(workspace):
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     leader, (heir, other) = cluster.leader(), cluster.followers()
     leader.run("status", "--wait", "redundant")
+    before = leader.status()["commit_index"]
     leader.execute(f"SELECT hql_member_demote({other.node_id}), hql_member_promote({other.node_id})")
     committed = leader.status()["commit_index"]
     wait_until(lambda: heir.status()["applied_index"] >= committed, "the next leader to know of the changes")
@@ -279,6 +280,8 @@ def quick_changes_are_recorded_once(workspace):
     cluster.start().wait_healthy().stop()
     roles = {server: [each["details"]["role"] for each in lines(file_of(server), "member_changed")] for server in cluster.servers}
     assert roles == {leader: ["learner", "voter"], heir: [], other: []}, roles
+    demotion, promotion = (int(each["details"]["log_index"]) for each in lines(file_of(leader), "member_changed"))
+    assert before < demotion < promotion <= committed
 
 
 def voter_is_replaced_and_leader_leaves(workspace):
