@@ -1,7 +1,6 @@
 // The table consists of shards. When a snapshot still uses a shard, a write copies the shard first (cache/table.h).
 #include "cache/table.h"
 
-#include <atomic>
 #include <utility>
 
 #include "base/checksum.h"
@@ -38,12 +37,9 @@ std::shared_ptr<const Table::Shard> Table::shard(std::size_t number) const {
 
 Table::Shard& Table::writable(Slot& slot) {
   if (!slot.shard) slot.shard = std::make_shared<Shard>();
-  if (slot.shard.use_count() > 1) {
-    slot.shard = std::make_shared<Shard>(*slot.shard);
-  } else {
-    // A snapshot on another thread may have released the shard just now. Its reads must come before our writes.
-    std::atomic_thread_fence(std::memory_order_acquire);
-  }
+  // A reader on another thread may have released the shard just now. The end of the temporary puts our writes behind its reads.
+  // A fence would do the same, but the thread sanitizer does not see fences.
+  if (std::shared_ptr<Shard>(slot.shard).use_count() > 2) slot.shard = std::make_shared<Shard>(*slot.shard);
   return *slot.shard;
 }
 

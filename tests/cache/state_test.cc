@@ -5,6 +5,7 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <thread>
 
 #include "base/os/posix_env.h"
@@ -131,6 +132,23 @@ TEST(State, SnapshotReadElsewhere_IsOfItsMoment) {
 }
 
 // While the state is written to a file, a write copies what it changes. A reader waits for one copy at most, and no copy is long.
+// The flag orders nothing, so the thread sanitizer reports a race unless the table itself puts the write behind the read.
+TEST(State, WriteAfterAReaderReleasedItsSnapshot_IsNoDataRace) {
+  Machine run;
+  run.value(Put{"c", "k", number(1)});
+  std::size_t seen = 0;
+  std::atomic<bool> released = false;
+  std::thread reader([&] {
+    for (const auto& shard : run.state.table().snapshot()) seen += shard ? shard->size() : 0;
+    released.store(true, std::memory_order_relaxed);
+  });
+  while (!released.load(std::memory_order_relaxed)) std::this_thread::yield();
+  run.value(Put{"c", "k", number(2)});
+  reader.join();
+  EXPECT_EQ(seen, 1u);
+  EXPECT_EQ(run.state.table().find({"c", "k"})->value, number(2));
+}
+
 TEST(State, WriteAfterASnapshot_CopiesASmallPartOfIt) {
   const auto count = test_support::scaled(100'000);
   Machine run;
