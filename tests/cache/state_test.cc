@@ -131,7 +131,6 @@ TEST(State, SnapshotReadElsewhere_IsOfItsMoment) {
   EXPECT_EQ(run.get("c", "7"), number(1));
 }
 
-// While the state is written to a file, a write copies what it changes. A reader waits for one copy at most, and no copy is long.
 // The flag orders nothing, so the thread sanitizer reports a race unless the table itself puts the write behind the read.
 TEST(State, WriteAfterAReaderReleasedItsSnapshot_IsNoDataRace) {
   Machine run;
@@ -149,6 +148,7 @@ TEST(State, WriteAfterAReaderReleasedItsSnapshot_IsNoDataRace) {
   EXPECT_EQ(run.state.table().find({"c", "k"})->value, number(2));
 }
 
+// While the state is written to a file, a write copies what it changes. A reader waits for one copy at most, and no copy is long.
 TEST(State, WriteAfterASnapshot_CopiesASmallPartOfIt) {
   const auto count = test_support::scaled(100'000);
   Machine run;
