@@ -14,6 +14,10 @@ inline constexpr char kAnswers[] =
 inline constexpr char kFollowed[] =
     "\x01"
     "followed";  // the key is there: somebody follows the changes of a database
+// What belongs to one cluster, and so returns with no restore (server/cluster/).
+inline constexpr char kOfCluster[] =
+    "\x01"
+    "cluster ";
 inline bool is_answers(const std::string& cache) { return cache == kAnswers; }
 
 }  // namespace cache

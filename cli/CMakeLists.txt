@@ -1,10 +1,11 @@
 # The command line is a host program: it links SQLite and loads the extension like any other (host.h).
 add_executable(hiqlite
     backup_commands.cc backup_store.cc client_commands.cc commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc
-    migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
+    command_words.cc migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
     check/check.cc check/file_tracer.cc check/verdict.cc
     completion/completion.cc
-    join/join_by_token.cc join/own_address.cc join/secret_command.cc join/token_command.cc
+    join/first_start.cc join/join_by_token.cc join/lasting_command.cc join/node_place.cc join/own_address.cc join/secret_command.cc
+    join/settings_command.cc join/token_command.cc
     mount/connection.cc mount/database.cc mount/folders.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
     mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/use_watch.cc mount/wal_mode.cc
     ready/ready_check.cc
@@ -12,8 +13,8 @@ add_executable(hiqlite
     run/adoption.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc
     run/database_listing.cc run/distant_reads.cc run/file_users.cc run/pending_imports.cc run/reset.cc
     run/program_file.cc run/program_notes.cc run/run_command.cc run/supervisor.cc run/watchdog.cc run/withheld_secrets.cc
-    serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/replacement.cc serve/restart.cc
-    serve/run_requests.cc serve/serve.cc
+    serve/claim.cc serve/client_memory.cc serve/client_stack.cc serve/free_memory.cc serve/restart.cc
+    serve/run_requests.cc serve/serve.cc serve/systemd_unit.cc
     transfer/export_command.cc transfer/import_command.cc transfer/session.cc)
 # Only the headers: the library is loaded on demand.
 find_path(FUSE3_INCLUDE_DIR fuse3/fuse_lowlevel.h)

@@ -25,6 +25,7 @@ using base::Json;
 using base::Result;
 
 constexpr long kDefaultTimeoutMs = 10'000;
+constexpr long kCompleteTimeoutMs = 30'000;  // new launchers vote after a trial of 10 s
 constexpr long kGraceMs = 5'000;
 constexpr int kAskAgainMs = 20;
 
@@ -71,6 +72,8 @@ Result<Json> wait_healthy(const node::Config& config, base::Micros deadline, Get
   }
 }
 
+std::string on_trial_text(const Json& id) { return "the program of node " + shown(id) + " has not run for 10 s yet"; }
+
 // Says, for people, why the next node should not be restarted or wiped yet.
 std::string not_complete(const Json& status) {
   std::string why;
@@ -78,6 +81,9 @@ std::string not_complete(const Json& status) {
   for (const Json& id : status["missing"]) add("node " + shown(id) + " is not connected");
   for (const Json& member : status["members"])
     if (shown(member["role"]) != "voter") add("node " + shown(member["id"]) + " is a " + shown(member["role"]));
+  for (const Json& id : status.value("on_trial", Json::array())) add(on_trial_text(id));
+  for (const Json& link : status.value("missing_links", Json::array()))
+    add("node " + shown(link[0]) + " and node " + shown(link[1]) + " do not reach each other");
   return why.empty() ? "a node has not caught up" : why;
 }
 
@@ -150,7 +156,11 @@ void print_quorum(const Json& status) {
   for (const Json& id : status["missing"]) missing += (missing.empty() ? "missing: node " : ", node ") + shown(id);
   if (!line.empty() && !missing.empty()) line += "; ";
   if (line += missing; !line.empty()) std::printf("%s\n", line.c_str());
-  if (quorum["voters"] <= 1) return;
+  if (const int copies = status.value("copies", 0); copies > 0 && status["members"].size() > 1)
+    std::printf("%d %s of the data\n", copies, copies == 1 ? "copy" : "copies");
+  for (const Json& id : status.value("on_trial", Json::array()))
+    std::printf("%s, so it does not vote\n", on_trial_text(id).c_str());
+  if (status["members"].size() <= 1) return;
   const std::uint64_t survives = status["survives"];
   if (survives == 0)
     std::printf("no failure tolerance\n");
@@ -318,7 +328,9 @@ rpc::AskNode asker(const node::Config& config, long timeout_ms) {
 int run_status(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
-  const long timeout = parsed.number("timeout", kDefaultTimeoutMs, 0, kTimeoutMsMax);
+  const bool awaits_others = parsed.has("wait") && parsed.get("wait") != "healthy";
+  const long timeout =
+      parsed.number("timeout", awaits_others ? kCompleteTimeoutMs : kDefaultTimeoutMs, 0, kTimeoutMsMax);
   const bool wants_all = parsed.has("field") ? parsed.get("field") == "databases" : parsed.has("json");
   const GetStatus get_status = wants_all ? rpc::full_status : rpc::brief_status;
   // --wait prints the status that has ended the wait. In a later status, a node may be one entry behind again.

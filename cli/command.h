@@ -27,6 +27,7 @@ enum Exit : int {
   kOwnedExit = 6,
   kNoQuorumExit = 7,
   kPermissionExit = 8,
+  kRemovedExit = 9,
 };
 int exit_code(base::Code code);
 
@@ -93,6 +94,8 @@ rpc::AskNode asker(const node::Config& config, long timeout_ms);
 void allow_descriptors(std::uint64_t wanted);
 // 64 hexadecimal digits (config_commands.cc).
 std::string random_secret();
+// One line of standard input; a terminal shows `prompt`, and not what is typed (config_commands.cc).
+std::string read_password(const std::string& prompt);
 // For sigwait() and pthread_sigmask().
 sigset_t signal_set(std::initializer_list<int> signals);
 // A file for SQLite, to be read only (shell.cc).
@@ -107,9 +110,10 @@ int run_mount_program(const std::vector<std::string>& words);  // mount/mount_pr
 int run_watchdog(const std::vector<std::string>& words);       // run/watchdog.cc: socket, timer, program
 int run_serve(const Parsed& parsed);                           // serve.cc
 int run_join(const Parsed& parsed);
-int run_token(const Parsed& parsed);   // join/token_command.cc
-int run_secret(const Parsed& parsed);  // join/secret_command.cc
-int run_status(const Parsed& parsed);  // client_commands.cc
+int run_token(const Parsed& parsed);     // join/token_command.cc
+int run_secret(const Parsed& parsed);    // join/secret_command.cc
+int run_settings(const Parsed& parsed);  // join/settings_command.cc
+int run_status(const Parsed& parsed);    // client_commands.cc
 int run_bootstrap(const Parsed& parsed);
 int run_exec(const Parsed& parsed);   // exec.cc
 int run_shell(const Parsed& parsed);  // shell.cc

@@ -26,26 +26,6 @@
 namespace cli {
 namespace {
 
-// One line. A terminal does not show it.
-std::string read_password() {
-  termios before{};
-  const bool terminal = ::tcgetattr(STDIN_FILENO, &before) == 0;
-  if (terminal) {
-    std::fputs("Password: ", stderr);
-    termios silent = before;
-    silent.c_lflag &= ~static_cast<tcflag_t>(ECHO);
-    ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
-  }
-  std::string line;
-  for (int letter = std::getchar(); letter != EOF && letter != '\n'; letter = std::getchar())
-    line += static_cast<char>(letter);
-  if (terminal) {
-    ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
-    std::fputs("\n", stderr);
-  }
-  return line;
-}
-
 base::Status write_config(const std::string& path, const std::string& text) {
   return base::replace_file(path, [&text](const std::string& temporary) -> base::Status {
     HQL_ASSIGN(file, base::posix_env().open(temporary, base::OpenMode::kCreate));
@@ -164,8 +144,27 @@ int run_check_config(const Parsed& parsed) {
   return kOk;
 }
 
+std::string read_password(const std::string& prompt) {
+  termios before{};
+  const bool terminal = ::tcgetattr(STDIN_FILENO, &before) == 0;
+  if (terminal) {
+    std::fprintf(stderr, "%s: ", prompt.c_str());
+    termios silent = before;
+    silent.c_lflag &= ~static_cast<tcflag_t>(ECHO);
+    ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &silent);
+  }
+  std::string line;
+  for (int letter = std::getchar(); letter != EOF && letter != '\n'; letter = std::getchar())
+    line += static_cast<char>(letter);
+  if (terminal) {
+    ::tcsetattr(STDIN_FILENO, TCSAFLUSH, &before);
+    std::fputs("\n", stderr);
+  }
+  return line;
+}
+
 int run_hash_password(const Parsed& parsed) {
-  const std::string password = read_password();
+  const std::string password = read_password("Password");
   if (password.empty()) return usage_error(*parsed.command, "the password is empty; nothing was made");
   const auto hash = http::hash_password(password);
   if (!hash) return report(hash.error());

@@ -47,7 +47,7 @@ void print_help() {
   std::printf(
       "\nexit codes: 0 ok, 1 failed, 2 usage, 3 configuration, 4 corrupt or verify failed, 5 address in use, 6 data "
       "dir owned,\n"
-      "            7 no quorum or timeout, 8 permission\n");
+      "            7 no quorum or timeout, 8 permission, 9 the launcher's node was removed\n");
 }
 
 // `; did you mean "status"?`, with the names that begin with `word`, or else the nearest ones. "": none is near.

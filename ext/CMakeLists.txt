@@ -7,7 +7,7 @@ hql_library(ext
     functions/backup_functions.cc functions/cache_functions.cc functions/caller.cc functions/explain_writes.cc functions/failed_commands.cc
     functions/clear_counters.cc functions/access.cc
     functions/file_functions.cc functions/functions.cc functions/kv_functions.cc functions/kv_set.cc functions/lock_functions.cc
-    functions/member_functions.cc functions/message_functions.cc functions/misses.cc functions/node_functions.cc functions/query_connections.cc
+    functions/config_functions.cc functions/member_functions.cc functions/message_functions.cc functions/misses.cc functions/node_functions.cc functions/query_connections.cc
     functions/query_set.cc functions/sets.cc functions/sql_function.cc functions/table_function.cc functions/tickets.cc functions/write_functions.cc
     loader/entry.cc loader/host.cc loader/single_copy.cc
   DEPS server)

@@ -20,6 +20,7 @@
 #include "ext/node_table.h"
 #include "ext/remote_settings.h"
 #include "server/activity/attached_board.h"
+#include "server/mark.h"
 #include "server/start/find_config.h"
 #include "server/start/launcher_variables.h"
 #include "vfs/process/fork.h"
@@ -250,6 +251,7 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
   // Another process owns the node, or is just starting or stopping it. Or only another has the secrets to run it.
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;
   while (!running && running.error().code == Code::kOwned) {
+    if (std::getenv(server::kOwnerOnlyVariable) != nullptr && server::is_marked(config.data_dir, server::kOwner)) break;
     if (const auto owner = node_behind(config.data_dir)) {
       if (owner->first != config.node_id) break;
       exec::use_extensions(config.node_id, config.extensions);

@@ -196,8 +196,8 @@ class Transfer {
   }
 
   [[nodiscard]] base::Error failure(const std::string& why) const {
-    return base::make_error(Code::kIo,
-                            request_.method + " " + request_.url.substr(0, request_.url.find('?')) + ": " + why);
+    const std::string& url = request_.shown_url.empty() ? request_.url : request_.shown_url;
+    return base::make_error(Code::kIo, request_.method + " " + url.substr(0, url.find('?')) + ": " + why);
   }
 
   // False ends the transfer.

@@ -47,6 +47,7 @@ struct FileSlice {
 struct HttpRequest {
   std::string method = "GET";
   std::string url;
+  std::string shown_url;             // for errors; empty: `url` without its query
   std::vector<std::string> headers;  // "name: value"
   base::ByteView body;
   FileSlice file;              // if it has a file: the body, instead of `body`

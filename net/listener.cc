@@ -105,6 +105,17 @@ base::Status check_listener(const std::string& listen, const std::string& key, R
   return {};
 }
 
+bool resolves_to(const Address& address, const std::string& ip) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  if (::getaddrinfo(address.host.c_str(), nullptr, &hints, &found) != 0) return false;
+  const std::unique_ptr<addrinfo, FreeAddresses> list(found);
+  for (const addrinfo* each = list.get(); each != nullptr; each = each->ai_next)
+    if (address_text(each->ai_addr) == to_string({ip, 0})) return true;
+  return false;
+}
+
 std::string loopback_address_of(const Address& address) {
   const auto found = look_up(address, "");
   if (!found) return "";

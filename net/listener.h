@@ -26,6 +26,8 @@ base::Result<Listener> open_listener(const std::string& listen, const std::strin
 // It does not listen, so it keeps no node from its port. kAny: the port is not tried.
 enum class Port : std::uint8_t { kGiven, kAny };
 base::Status check_listener(const std::string& listen, const std::string& key, Reach reach, Port port);
+// Whether the host of `address` is that IP address, or a name of it.
+bool resolves_to(const Address& address, const std::string& ip);
 // The loopback address that open_listener() would take for the host of `address`, without a port. Empty: another address, or an unknown host.
 std::string loopback_address_of(const Address& address);
 

@@ -6,7 +6,8 @@ hql_library(node
     apply/apply_queue.cc apply/databases.cc apply/install.cc apply/ledger.cc apply/lookups.cc apply/pending_data.cc apply/reads.cc
     apply/staging.cc
     cluster/bootstrap.cc cluster/formation.cc cluster/formats.cc cluster/hello.cc cluster/leader_requests.cc cluster/leadership.cc cluster/lives.cc
-    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/older_cluster.cc cluster/peers.cc cluster/scaling.cc cluster/takeover.cc
+    cluster/member_order.cc cluster/members.cc cluster/membership.cc cluster/older_cluster.cc cluster/peers.cc cluster/scaling.cc
+    cluster/standing.cc cluster/takeover.cc
     config/config.cc config/config_file.cc config/config_keys.cc config/config_text.cc config/config_value.cc config/config_variables.cc
     config/config_doubts.cc config/hiqlite_keys.cc
     forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/execution_activity.cc

@@ -55,6 +55,10 @@ struct Parts {
   // This node, as the leader, has committed a change of the configuration in that entry; on the loop lane.
   std::function<void(base::Index, const raft::Configuration& before, const raft::Configuration& after)>
       members_changed = {};
+  bool by_token = false;                   // as in node/cluster/standing.h
+  std::function<bool()> is_on_trial = {};  // the same; on the loop lane, at every tick
+  // The configuration with the present settings of the cluster; any thread. Empty: that of the start.
+  std::function<std::shared_ptr<const Config>()> live_config = {};
 };
 
 struct MemberStatus {
@@ -136,7 +140,13 @@ struct NodeStatus {
   std::size_t voters = 0;
   std::size_t voters_reachable = 0;
   std::size_t voters_needed = 0;
-  std::size_t survives = 0;           // so many more voters may be lost, and a majority that has everything is left
+  std::size_t survives = 0;  // so many more voters may be lost, and a majority that has everything is left
+  std::size_t copies = 0;    // voters that have everything, and the mirror of an only voter (raft/mirror.cc)
+  std::vector<std::pair<base::NodeId, base::NodeId>> missing_links;  // between members that this node reaches
+  std::vector<base::NodeId> on_trial;                                // learners whose program has only just started
+  bool awaits_mirror = false;         // the only voter has a learner that is meant to mirror it
+  bool was_forced = false;            // the cluster has had a forced reconfiguration, and no member was removed since
+  bool is_founder = false;            // the first configuration of the cluster names this incarnation
   bool complete = false;              // every configured node is a voter, is up and has caught up
   bool alone = false;                 // no other node is configured, and none has ever been a member
   std::optional<CopyStatus> copying;  // databases are being taken from another node
@@ -342,6 +352,8 @@ class Node : public vfs::OwnerGate, public base::TransportHandler {
   virtual std::map<base::NodeId, std::string> peer_vitals() const = 0;
   virtual raft::Status raft_status() = 0;
   virtual const Config& config() const = 0;
+  // The same with the present settings of the cluster. Any thread.
+  virtual std::shared_ptr<const Config> live_config() const = 0;
   // As far as this node has come in the log. Only find_database() can tell that a database does not exist.
   virtual std::optional<base::DatabaseId> database_id(const std::string& name) = 0;
   // Whether connections may use the image of that database. While a snapshot or a repair is installed, an image exists before it has its

@@ -188,6 +188,7 @@ void NodeImpl::tick() {
   rooms_->disk_room.tick();
   tick_core();
   if (site_.life.over()) return;
+  rooms_->peers.announce_standing();
   rooms_->bootstrap.tick();
   rooms_->formation.run();
   rooms_->databases.expire();

@@ -95,6 +95,7 @@ class NodeImpl final : public Node, public Hub {
   void note(std::string kind, std::string text) override { site_.events.add(std::move(kind), std::move(text)); }
   raft::Status raft_status() override;
   const Config& config() const override { return site_.config; }
+  std::shared_ptr<const Config> live_config() const override { return site_.live_config(); }
   std::optional<base::DatabaseId> database_id(const std::string& name) override;
   void lane_failed(const std::string& lane, const std::string& what) noexcept override;
   void peer_trouble(const base::Error& why) override;

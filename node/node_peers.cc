@@ -107,6 +107,7 @@ void NodeImpl::on_frame(base::NodeId from, base::Channel, base::ByteView bytes) 
   if (frame->kind == FrameKind::kAnnouncement) {
     rooms_->pending.heard(from, announced_source(*frame));
     rooms_->lease_time.heard(from, announced_lease_times(*frame));
+    rooms_->peers.heard_standing(from, announced_standing(*frame));
     rooms_->formats.on_announcement(peer, *frame);
     return rooms_->lease_exchange.leader_changed();  // the leader may wait for claims
   }

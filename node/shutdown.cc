@@ -72,7 +72,7 @@ void Shutdown::finish() {
   auto done = std::exchange(done_, nullptr);
   const bool clean = !site_.life.over();
   const base::Index acknowledged = driver_.has_core() ? driver_.core().maybe_committed() : base::Index{};
-  if (site_.config.backup_continuous && driver_.has_core() && acknowledged > driver_.core().commit())
+  if (site_.live_config()->backup_continuous && driver_.has_core() && acknowledged > driver_.core().commit())
     base::log_warn(
         "backup: another node may have acknowledged writes up to index " + std::to_string(acknowledged.value) +
         " that this node cannot store; the next leader stores them, so keep the data directories until then");

@@ -31,6 +31,10 @@ class Site {
   [[nodiscard]] base::Format format_max() const {
     return static_cast<base::Format>(std::min<int>(parts.format, config.format_max));
   }
+  // With the present settings of the cluster. Without those, the pointer owns nothing.
+  [[nodiscard]] std::shared_ptr<const Config> live_config() const {
+    return parts.live_config ? parts.live_config() : std::shared_ptr<const Config>(std::shared_ptr<void>(), &config);
+  }
   // "node 2 (host:port)", for people. `address`: of a node that the own configuration does not list.
   [[nodiscard]] std::string node_name(base::NodeId id, std::string address = {}) const;
 

@@ -64,6 +64,7 @@ void show_stall(NodeStatus& status, const Site& site, Micros overdue) {
                                               : "restart the node if this lasts");
   status.read_lease = "unavailable";
   status.survives = 0;
+  status.copies = 0;
   status.complete = false;
 }
 
@@ -184,9 +185,25 @@ std::optional<Error> StatusBoard::reason_of(const std::string& state) const {
 
 // The leader knows who has caught up, and may not know yet whom it has lost; this node may know that. So the lower number counts.
 void StatusBoard::count_losses(NodeStatus& next, const raft::Status& raft) const {
+  const Standings& standings = peers_.standings();
+  std::set<NodeId> reached;
+  std::set<NodeId> voters_reached;
+  for (const Member member : raft.configuration.all()) {
+    if (!peers_.reachable(member)) continue;
+    reached.insert(member.id);
+    if (raft.configuration.is_voter(member)) voters_reached.insert(member.id);
+    const auto standing = standings.find(member.id);
+    if (!voters_reached.contains(member.id) && standing != standings.end() && standing->second.on_trial)
+      next.on_trial.push_back(member.id);
+  }
+  next.missing_links = missing_links(standings, reached);
   if (next.state != "healthy") return;
   const std::size_t complete = std::min<std::size_t>(raft.complete, next.voters_reachable);
-  if (complete > next.voters_needed) next.survives = complete - next.voters_needed;
+  const std::size_t unlinked = nodes_to_discount(missing_links(standings, voters_reached));
+  if (complete > next.voters_needed + unlinked) next.survives = complete - unlinked - next.voters_needed;
+  const auto leader = standings.find(raft.leader.id);
+  const bool mirrored = leader != standings.end() && leader->second.mirrored;
+  next.copies = complete + (mirrored ? 1 : 0);
   const std::vector<NodeAddress>& nodes = site_.config.nodes;
   const std::vector<raft::MemberInfo>& learners = raft.configuration.learners;
   const auto settled = [&](const NodeAddress& node) {  // it votes, or is not meant to
@@ -199,9 +216,13 @@ void StatusBoard::count_losses(NodeStatus& next, const raft::Status& raft) const
   // A promotion counts only when it is committed, as in members().
   const auto established = std::count_if(next.members.begin(), next.members.end(),
                                          [](const MemberStatus& member) { return member.role == "voter"; });
-  next.complete = complete == next.voters && std::cmp_equal(established, raft.configuration.voters.size()) &&
-                  std::all_of(nodes.begin(), nodes.end(), settled) &&
-                  std::all_of(learners.begin(), learners.end(), [](const auto& info) { return info.stays_learner; });
+  const auto waiting =
+      std::count_if(learners.begin(), learners.end(), [](const auto& info) { return !info.stays_learner; });
+  next.awaits_mirror = next.voters == 1 && waiting > 0;
+  const bool is_pair = mirrored && waiting == 1;
+  next.complete = complete == next.voters && unlinked == 0 &&
+                  std::cmp_equal(established, raft.configuration.voters.size()) &&
+                  (is_pair || (waiting == 0 && std::all_of(nodes.begin(), nodes.end(), settled)));
 }
 
 std::vector<MemberStatus> StatusBoard::members(const raft::Status& raft) const {
@@ -258,6 +279,7 @@ void StatusBoard::refresh() {
   next.last_error = std::move(last.text);
   next.last_error_at = last.at;
   next.alone = members_.alone();
+  next.is_founder = bootstrap_.is_founder();
   next.role = "follower";
   next.log_bytes = log_.bytes();
   next.copying = catchup_.progress();
@@ -276,6 +298,7 @@ void StatusBoard::refresh() {
     next.voters_reachable = votes.reachable;
     next.voters_needed = votes.needed;
     next.members = members(raft);
+    next.was_forced = bootstrap_.cluster().is_takeover() && raft.configuration.removed.empty();
     count_losses(next, raft);
     for (const raft::MemberInfo& info : votes.missing) next.missing.push_back(info.member.id);
     std::sort(next.missing.begin(), next.missing.end());

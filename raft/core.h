@@ -14,6 +14,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -218,6 +219,8 @@ class Core {
   // A follower that lost its leader so does not wait for its election timeout.
   void peer_down(Member member);
   void peer_up(Member member);
+  // While this node is the only voter, its commits wait for one of these learners, unless none keeps up (mirror.cc).
+  void set_mirrors(std::set<Member> mirrors);
 
   // --- outputs ------------------------------------------------------------------------------------------------------
   [[nodiscard]] bool has_ready() const;

@@ -288,6 +288,7 @@ void Core::State::tick_leader() {
   }
   if (++heartbeat_elapsed >= options.heartbeat_ticks) broadcast_heartbeat();
   watch_disk();
+  tick_mirrors();
 }
 
 Member Core::State::best_successor() const {

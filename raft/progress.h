@@ -40,18 +40,20 @@ struct Progress {
   bool departing = false;     // no longer in the configuration: gets entries until it knows that
   bool disk_stalled = false;  // by its last heartbeat reply
   bool disk_full = false;     // likewise
+  bool in_sync = false;       // commits wait for this mirror (mirror.cc)
   std::deque<Inflight> inflight;
   std::size_t inflight_bytes = 0;
-  base::Index snapshot_floor;    // kSnapshot: what it must reach
-  base::Index commit_sent;       // the highest commit index that was sent, also as a conditional one
-  base::Index awaited;           // somebody on the member waits for the commit of this entry (conditional_commit.cc)
-  base::Index heartbeat_match;   // match when the last heartbeat reply came
-  std::uint64_t round = 0;       // the highest round echoed
-  std::uint64_t heard = 0;       // tick of the last message in this term
-  std::uint64_t campaigned = 0;  // tick of its last request for a vote
-  std::uint64_t departed = 0;    // tick at which it left the configuration
-  std::uint64_t read_token = 0;  // the LogRead under way for it; 0 = none
-  int snapshots_failed = 0;      // snapshots that it failed to install while the log was an alternative
+  base::Index snapshot_floor;     // kSnapshot: what it must reach
+  base::Index commit_sent;        // the highest commit index that was sent, also as a conditional one
+  base::Index awaited;            // somebody on the member waits for the commit of this entry (conditional_commit.cc)
+  base::Index heartbeat_match;    // match when the last heartbeat reply came
+  std::uint64_t round = 0;        // the highest round echoed
+  std::uint64_t heard = 0;        // tick of the last message in this term
+  std::uint64_t mirrored_at = 0;  // tick at which it last acknowledged entries, or had all
+  std::uint64_t campaigned = 0;   // tick of its last request for a vote
+  std::uint64_t departed = 0;     // tick at which it left the configuration
+  std::uint64_t read_token = 0;   // the LogRead under way for it; 0 = none
+  int snapshots_failed = 0;       // snapshots that it failed to install while the log was an alternative
 
   void become_probe(base::Index from);
   void become_replicate();

@@ -95,6 +95,7 @@ Status Core::State::status() const {
   status.ticks_since_heartbeat = now - heartbeat_tick;
   status.heartbeat_held = heartbeat_held;
   if (leader) status.complete = complete;
+  status.mirrored = mirrored_index() >= commit;
   for (const auto& [member, peer] : peers) {
     status.peers.push_back({member, configuration().is_voter(member), peer.match, peer.next, peer.durable,
                             to_string(peer.state), heard_lately(peer), is_silent(peer)});

@@ -222,6 +222,7 @@ void Core::State::match_advanced(Member member, Progress& peer, Index index) {
   pump_due = true;
   if (!peer.advance(index)) return;
   if (peer.state == ProgressState::kSnapshot && peer.match >= snapshot_goal(peer)) peer.become_replicate();
+  mirror_advanced(member, peer);
   maybe_commit();
   if (!is_leader()) return;  // the commit has removed the member, and `peer` is gone
   if (member == transfer_to) continue_transfer();
@@ -248,7 +249,7 @@ void Core::State::maybe_commit() {
     const Progress* peer = progress_of(member);
     return peer ? peer->match.value : 0;
   });
-  const Index index(reached);
+  const Index index = std::min(Index(reached), mirrored_index().value_or(Index(reached)));
   // An entry of an earlier term is committed only together with a later entry of this term (5.4.2, figure 8).
   if (index <= commit || !commit_fits(index)) return;
   commit_to(index);

@@ -103,6 +103,12 @@ struct Core::State {
   void set_caught_up(bool value);
   Progress* progress_of(Member member);
 
+  // --- mirror.cc -----------------------------------------------------------------------------------------------------
+  bool is_mirror(Member member) const;
+  void mirror_advanced(Member member, Progress& peer);
+  std::optional<Index> mirrored_index() const;  // nothing: no mirror is in sync
+  void tick_mirrors();
+
   // --- conditional_commit.cc -----------------------------------------------------------------------------------------
   void waits_for(Member member, Index index);
   bool is_majority_with(Member member) const;
@@ -212,6 +218,7 @@ struct Core::State {
   base::Micros clock = 0;       // replicated time at the last tick (R17)
   base::Micros since_tick = 0;  // added to it in entries that are appended now
   std::map<Member, Progress> peers;
+  std::set<Member> mirrors;
   std::size_t uncommitted_bytes = 0;
   bool own_term_committed = false;
   Index heartbeat_commit;  // at the last broadcast

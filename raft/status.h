@@ -61,6 +61,7 @@ struct Status {
   // everything that was committed at the heartbeat before it.
   // 0 without a leader, and while the members change.
   std::uint32_t complete = 0;
+  bool mirrored = false;  // leader only: a mirror has every committed entry, and commits wait for it (mirror.cc)
   std::vector<PeerStatus> peers;  // leader only
 };
 

@@ -1,7 +1,7 @@
 # A node with its real parts, and all that it offers. The layers inside this folder: ARCHITECTURE 3.
 hql_library(server
   SOURCES
-    api_server.cc mark.cc new_owner.cc owned_node.cc
+    api_server.cc mark.cc new_owner.cc owned_node.cc ownership.cc
     activity/activity_routes.cc activity/attached_board.cc activity/cluster_activity.cc activity/node_activity.cc activity/rows.cc
     activity/process_state.cc activity/slow_log.cc api_server_routes.cc
     audit/calls.cc audit/entry.cc audit/file.cc audit/limiter.cc audit/log.cc audit/members.cc audit/record.cc audit/requests.cc
@@ -13,7 +13,9 @@ hql_library(server
     service/backup/backups_stop.cc
     service/backup/backup_routes.cc service/backup/backups_status.cc service/backup/cluster_restore.cc service/backup/hiqlite_takeover.cc
     start/certificates.cc start/data_dir_access.cc start/data_dir_lock.cc start/data_dir_place.cc start/find_config.cc start/inputs.cc
-    join/call_service.cc join/token.cc start/live_secrets.cc start/saved_settings.cc
+    cluster/backup_watch.cc cluster/blank_guard.cc cluster/cluster_entry.cc cluster/settings.cc cluster/settings_keeper.cc cluster/steward.cc
+    join/address_book.cc join/call_service.cc join/hint.cc join/token.cc join/token_keeper.cc
+    service/backup/live_backups.cc start/live_secrets.cc start/saved_settings.cc
     start/config_line.cc start/home_path.cc start/launcher_variables.cc start/protection.cc
     start/hiqlite_data.cc start/own_name.cc start/rehearsal.cc start/secrets.cc start/start_room.cc
   DEPS api client changes http backup exec node net vfs wal raft pages cache base build_commit)

@@ -70,10 +70,10 @@ base::Result<std::string> ApiServer::bind_server() {
   std::string wanted = api_listen_address(config);
   HQL_ASSIGN(parsed, net::parse_address(wanted, kKey));
   std::string limitation;
-  if (config.secret_api.empty() && config.api_users_file.empty() && !net::is_loopback(parsed)) {
+  if (!config.has_login() && !net::is_loopback(parsed)) {
     const std::string own = net::to_string({"127.0.0.1", parsed.port});
     limitation = "without `secret_api` only programs of this machine are served, on " + own + " instead of " + wanted +
-                 "; set `secret_api` to 16 or more random characters, or `api_users_file`";
+                 "; set `secret_api` to 16 or more random characters, or `api_users_file`, and restart the node";
     wanted = own;
   }
   http::ServerOptions options{wanted, kKey, config.secret_api, {}, tls_};
@@ -82,17 +82,16 @@ base::Result<std::string> ApiServer::bind_server() {
   options.session_secrets = config.secret_raft + config.secret_api;
   options.session_time = [this] { return node_.replicated_now(); };
   options.tell = [this](const std::string& what) { warn_of_api(node_, what); };
+  options.secrets = secrets_;
   HQL_ASSIGN(listening, http::Server::listen(options));
   server_ = std::move(listening);
-  server_->login().follow(secrets_);
   return limitation.empty() ? api_name_trouble(config) : limitation;
 }
 
 void ApiServer::start(const Service& service, base::Lane& maintenance, base::Task on_late_bind,
                       base::ThreadLane::FailureHandler on_failure) {
   feeds_->watch(maintenance);
-  webhook_ = std::make_unique<changes::Webhook>(node_, *feeds_);
-  webhook_->start();
+  renew_webhook();
   if (server_) return serve_routes(service, maintenance);
   if (api_listen_address(node_.config()).empty()) return;
   retries_ = base::ThreadLane::start("hql-listen", std::move(on_failure));
@@ -100,6 +99,14 @@ void ApiServer::start(const Service& service, base::Lane& maintenance, base::Tas
     announce();
     serve_routes(service, maintenance);
   });
+}
+
+void ApiServer::renew_webhook() {
+  const changes::WebhookSettings settings = changes::webhook_settings(node_);
+  if (webhook_ && webhook_->settings() == settings) return;
+  webhook_.reset();
+  webhook_ = std::make_unique<changes::Webhook>(node_, *feeds_, settings);
+  webhook_->start();
 }
 
 void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {

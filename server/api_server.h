@@ -35,6 +35,8 @@ class ApiServer {
   // `on_late_bind` runs when a later attempt gets the address. It and `on_failure` run on the lane of these attempts, until finish() returns.
   void start(const Service& service, base::Lane& maintenance, base::Task on_late_bind,
              base::ThreadLane::FailureHandler on_failure);
+  // After start() and before finish(), one thread at a time: restarts the webhook if the settings of the cluster have changed it.
+  void renew_webhook();
   // See server/http/server.h.
   void finish();
   // `reads`: the deadline for statements of streams. False: as for sql::SqlThreads::stop().

@@ -12,7 +12,7 @@
 #include "server/http/auth/session_routes.h"
 #include "server/http/reply.h"
 #include "server/service/backup/backup_routes.h"
-#include "server/service/backup/backups.h"
+#include "server/service/backup/live_backups.h"
 #include "server/service/remote_service.h"
 
 namespace server {
@@ -70,7 +70,7 @@ void refuse_database_path(const http::Request& request, const http::SharedAnswer
 // NOLINTNEXTLINE(readability-function-size): a table
 std::vector<http::Route> ApiServer::route_table(const Service& service) {
   using enum http::BodyLimit;
-  const auto health = [&backups = service.backups] { return backups.health(); };
+  const auto health = [&backups = service.backups] { return backups.current()->health(); };
   const http::NodeView view{node_,    *server_,         [service] { return status_json(service); },
                             *vitals_, service.warnings, health};
   const auto admin = [&](auto* answer) { return bind_front(answer, view); };

@@ -5,8 +5,9 @@
 //   <data_dir>/writers.<database>   (R16) held by such a library when the former owner did not answer its commit. It gives up the first byte of
 //                        `writers`, and the new owner leaves the database untouched for it (server/service/attached_writers.h).
 //   <data_dir>/users     held as long as a process is attached. An owner that was started for others ends when nobody has it.
-//   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. No owner for others starts then.
+//   <data_dir>/server    held by a `hiqlite serve` that was started for itself, from before it asks for the node. See server/ownership.h.
 //   <data_dir>/importers held by a launcher that has a file to import, until the log says so (cli/run/pending_imports.h).
+//   <data_dir>/server.trial   held by a launcher that runs the node, until its program has run for a while (node/cluster/standing.h).
 //   <data_dir>/sessions  a byte for each launcher whose session the node renews (node/session/renewals.h).
 // Only `writers` can have content: the read lease of a node of format 2, which its attached processes map.
 #pragma once
@@ -53,6 +54,7 @@ base::Status end_former_read_lease(const std::string& data_dir);
 inline constexpr char kUsers[] = "users";
 inline constexpr char kImporters[] = "importers";
 inline constexpr char kSessions[] = "sessions";
+inline constexpr char kTrial[] = "server.trial";
 inline constexpr char kServer[] = "server";
 inline constexpr char kOwner[] = "lock";  // server/start/data_dir_lock.h; only for is_marked()
 std::string in_doubt(const std::string& database);

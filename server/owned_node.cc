@@ -39,13 +39,15 @@
 #include "server/api/admin/warnings.h"
 #include "server/api_server.h"
 #include "server/audit/members.h"
-#include "server/join/call_service.h"
+#include "server/cluster/blank_guard.h"
+#include "server/cluster/steward.h"
+#include "server/join/hint.h"
 #include "server/join/token.h"
 #include "server/mark.h"
 #include "server/new_owner.h"
 #include "server/service/answers.h"
 #include "server/service/attached_writers.h"
-#include "server/service/backup/backups.h"
+#include "server/service/backup/live_backups.h"
 #include "server/service/service.h"
 #include "server/sql/sql_router.h"
 #include "server/start/certificates.h"
@@ -149,8 +151,8 @@ class RealNode final : public OwnedNode {
   }
   [[nodiscard]] Service service() const {
     const auto api = [server = api_.get()] { return server->address(); };
-    return {*node_,           *router_,      *writers_,  *backups_,          api,   raft_trouble_,
-            router_->watch(), api_->feeds(), *warnings_, *cluster_activity_, audit_};
+    return {*node_,        *router_,         *writers_,     *backups_,  *steward_,          api,
+            raft_trouble_, router_->watch(), api_->feeds(), *warnings_, *cluster_activity_, audit_};
   }
   [[nodiscard]] http::Readings readings() const;
   void tell_vitals_without_http();
@@ -158,6 +160,8 @@ class RealNode final : public OwnedNode {
   Status listen(const node::Config& config);
   void watch_secrets();
   [[nodiscard]] exec::ExecutorParams executor_params();
+  [[nodiscard]] node::Parts node_parts(const node::Config& config, base::Lane& log);
+  Status make_backups_and_steward();
   void write_node_json();
   void open_kv_file(const node::Config& config);
   Status serve_processes();
@@ -170,6 +174,7 @@ class RealNode final : public OwnedNode {
   std::optional<DataDirLock> lock_;
   base::NodeId id_;
   std::string raft_trouble_;
+  LiveConfig live_;
   std::unique_ptr<net::LoopLane> loop_;
   std::unique_ptr<base::ThreadLane> log_;
   std::atomic<bool> loop_stalls_{false};
@@ -184,7 +189,6 @@ class RealNode final : public OwnedNode {
   audit::SharedLog audit_;
   std::unique_ptr<Certificates> certificates_;
   std::unique_ptr<LiveSecrets> secrets_;
-  std::unique_ptr<CallService> calls_;
   std::unique_ptr<net::TcpTransport> transport_;
   std::unique_ptr<vfs::Images> images_;
   std::unique_ptr<NodeActivity> activity_;
@@ -193,7 +197,8 @@ class RealNode final : public OwnedNode {
   std::unique_ptr<exec::Scratch> scratch_;
   std::unique_ptr<exec::KvFile> kv_file_;
   std::unique_ptr<AttachedWriters> writers_;
-  std::unique_ptr<Backups> backups_;
+  std::unique_ptr<LiveBackups> backups_;
+  std::unique_ptr<Steward> steward_;
   std::unique_ptr<http::Warnings> warnings_;
   std::unique_ptr<ApiServer> api_;
   std::unique_ptr<sql::SqlRouter> router_;
@@ -205,15 +210,18 @@ class RealNode final : public OwnedNode {
 Status RealNode::listen(const node::Config& config) {
   secrets_ = std::make_unique<LiveSecrets>(config);
   if (!config.listens()) return {};
-  calls_ = std::make_unique<CallService>(*node_, *secrets_, *audit_, *loop_, *maintenance_);
   net::TransportOptions options;
   options.self = node_->self();
   options.boot_nonce = node_->boot_nonce();
   options.listen = raft_listen_address(config);
   options.secret_raft = config.secret_raft;
   options.other_secrets = secrets_->raft().others();
-  options.on_call = std::bind_front(&CallService::take, calls_.get());
-  options.on_wrong_call = std::bind_front(&CallService::note_wrong_call, calls_.get());
+  options.on_call = [this](const net::IncomingCall& call, auto answer) {
+    steward_->take_call(call, std::move(answer));
+  };
+  options.on_wrong_call = [audit = audit_](std::uint64_t token, const std::string& remote) {
+    audit->record(entry_of_wrong_call(token, remote));
+  };
   options.tls = certificates_->raft();
   options.tls_optional = config.tls_raft_optional;
   // For a leader that is silent only the election timeout should count. A connection
@@ -258,10 +266,11 @@ void RealNode::watch_secrets() {
 http::Readings RealNode::readings() const {
   http::Readings readings;
   readings.status = node_->status();
-  readings.backups = backups_->health();
+  readings.backups = backups_->current()->health();
   if (transport_) readings.round_trips = transport_->round_trips();
   readings.blocked_writers = activity_->blocked_writers();
   readings.certificates = certificates_->ends();
+  steward_->add_to(readings);
   return readings;
 }
 
@@ -352,6 +361,35 @@ void RealNode::make_audit_log(const node::Config& config) {
   });
 }
 
+node::Parts RealNode::node_parts(const node::Config& config, base::Lane& log) {
+  node::Parts parts{&base::posix_env(), loop_.get(), &log, apply_.get(), maintenance_.get()};
+  parts.expects_import = [this] { return is_marked(data_dir_, kImporters); };
+  parts.keeps_session = [this](const cache::Session& session) { return is_session_marked(data_dir_, session.boot); };
+  parts.members_changed = [this](base::Index index, const raft::Configuration& before,
+                                 const raft::Configuration& after) {
+    audit::record_members(*audit_, index, before, after);
+  };
+  parts.by_token = config.is_saved("nodes");
+  if (own_starter() != Starter::kService) parts.is_on_trial = [this] { return is_marked(data_dir_, kTrial); };
+  parts.live_config = [this] { return live_.get(); };
+  return parts;
+}
+
+Status RealNode::make_backups_and_steward() {
+  backups_ = std::make_unique<LiveBackups>(*node_, audit_, *loop_, failure_of("hql-backup"));
+  if (const Status opened = backups_->open(); !opened) {
+    backups_.reset();
+    return opened;
+  }
+  const auto on_settings = [this] {
+    backups_->renew();
+    api_->renew_webhook();
+  };
+  steward_ = std::make_unique<Steward>(
+      Steward::Parts{*node_, live_, *secrets_, *backups_, *audit_, *loop_, on_settings, failure_of("hql-cluster")});
+  return {};
+}
+
 exec::ExecutorParams RealNode::executor_params() {
   exec::ExecutorParams params;
   params.gate = node_.get();
@@ -395,13 +433,8 @@ Status RealNode::run(node::Config config) {
   // A node without an address has no peers, so a slow sync cannot delay heartbeats. Its loop writes the log itself. That saves
   // two switches between threads for every commit (docs/benchmarks.md).
   base::Lane* const log = config.listens() ? static_cast<base::Lane*>(log_.get()) : loop_.get();
-  node::Parts parts{&base::posix_env(), loop_.get(), log, apply_.get(), maintenance_.get()};
-  parts.expects_import = [this] { return is_marked(data_dir_, kImporters); };
-  parts.keeps_session = [this](const cache::Session& session) { return is_session_marked(data_dir_, session.boot); };
-  parts.members_changed = [this](base::Index index, const raft::Configuration& before,
-                                 const raft::Configuration& after) {
-    audit::record_members(*audit_, index, before, after);
-  };
+  live_.set(config);
+  const node::Parts parts = node_parts(config, *log);
   use_start_room(data_dir());
   ::unlink((data_dir() + "/node.json").c_str());  // left by an owner that was killed
   // R16: processes that were attached to the former owner may still write.
@@ -436,16 +469,15 @@ Status RealNode::run(node::Config config) {
   writers_ = std::make_unique<AttachedWriters>(*node_, *images_, *loop_, *apply_, *maintenance_, *activity_->board());
   HQL_TRY(node_->attach(*images_, *executors_, transport_.get()));
   HQL_TRY(writers_->hold_for_commits_in_doubt(data_dir()));  // before the node applies anything
-  HQL_ASSIGN(backups, Backups::make(*node_, audit_, *loop_, failure_of("hql-backup")));
-  backups_ = std::move(backups);
+  HQL_TRY(make_backups_and_steward());
   warnings_ = std::make_unique<http::Warnings>(*node_, [this] { return readings(); });
   api_ = std::make_unique<ApiServer>(*node_, certificates_->api(), [this] { return secrets_->login(); });
   router_ = std::make_unique<sql::SqlRouter>(*node_, *loop_, *scratch_);
   write_node_json();
-  vfs::bind_node({id_, data_dir(), node_.get(),
-                  [this](const std::string& name) { return find_usable(*node_, *images_, name); },
-                  [this](const std::string& name, const std::string& at) { return backups_->past(name, at); },
-                  activity_->board()});
+  vfs::bind_node(
+      {id_, data_dir(), node_.get(), [this](const std::string& name) { return find_usable(*node_, *images_, name); },
+       [this](const std::string& name, const std::string& at) { return backups_->current()->past(name, at); },
+       activity_->board()});
   bound_ = true;
   open_kv_file(config);  // before anybody can ask for a key
   HQL_TRY(serve_processes());
@@ -455,7 +487,8 @@ Status RealNode::run(node::Config config) {
   node_->start();
   api_->start(
       service(), *maintenance_, [this] { write_node_json(); }, failure_of("hql-listen"));
-  backups_->start();
+  backups_->current()->start();
+  steward_->start(*warnings_);
   tell_vitals_without_http();
   watch_loop(*apply_);  // either thread may be acting as the loop when that stalls
   watch_loop(*maintenance_);
@@ -473,9 +506,12 @@ void RealNode::end_use() {
 Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   if (stopped_) return {};
   stopped_ = true;
-  if (api_) api_->finish();
   const base::Micros began = base::now();
-  if (backups_) backups_->begin_stop(began + (deadline - began) / 3 * 2 + backup_grace);
+  if (steward_) steward_->stop();
+  if (api_) api_->finish();
+  if (backups_) backups_->freeze();
+  Backups* const backups = backups_ ? backups_->current().get() : nullptr;
+  if (backups != nullptr) backups->begin_stop(began + (deadline - began) / 3 * 2 + backup_grace);
   deadline += std::min(backup_grace, base::now() - began);
   if (writers_ && server_) {  // what an attached process is just committing
     const auto ended = std::make_shared<Signal>();
@@ -495,7 +531,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   }
   const base::Micros leases_end = base::now() + (node_ ? long_lease_wait(*node_) : 0);
   if (router_) router_->finish();
-  if (backups_) backups_->store_tail();
+  if (backups != nullptr) backups->store_tail();
   // The node has answered everything. What is left are clients that do not read, and statements that do not end.
   const base::Micros now = base::posix_env().now();
   const base::Micros statements = std::max(deadline, now + kReactMax);
@@ -505,7 +541,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   if (transport_) transport_->stop();
   if (executors_) ended = executors_->wait_for_end(statements) && ended;
   if (!ended) {
-    if (const Status stored = backups_ ? backups_->end_stop(deadline) : base::ok(); !stored)
+    if (const Status stored = backups != nullptr ? backups->end_stop(deadline) : base::ok(); !stored)
       base::log_warn(stored.error().message);
     end_use();
     audit_->stop();
@@ -520,7 +556,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   if (scratch_) scratch_->stop();
   if (kv_file_) kv_file_->stop();
   if (images_) images_->close_all(deadline);
-  Status stored = backups_ ? backups_->end_stop(deadline) : base::ok();
+  Status stored = backups != nullptr ? backups->end_stop(deadline) : base::ok();
   for (auto* lane : {maintenance_.get(), apply_.get(), log_.get()})
     if (lane != nullptr) lane->stop();
   if (loop_) loop_->stop();
@@ -531,6 +567,7 @@ Status RealNode::stop(base::Micros deadline, base::Micros backup_grace) {
   api_.reset();
   router_.reset();
   warnings_.reset();
+  steward_.reset();
   backups_.reset();
   node_.reset();
   writers_.reset();
@@ -587,12 +624,14 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   const bool was_used = ::access((config.data_dir + "/lock").c_str(), F_OK) == 0;
   if (!was_used) HQL_TRY(may_start_beside_hiqlite(config));
   if (!was_used) HQL_TRY(check_no_unused_token(config));
+  if (!was_used && !config.listens()) HQL_TRY(check_not_listed(config.data_dir));
   // A process that may not run the node does not take its lock, or others would take that process for the owner.
   if (!is_marked(config.data_dir, kOwner)) HQL_TRY(check_protection(config));
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
   if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
   HQL_TRY(check_protection(config));  // an owner may have ended meanwhile
   const bool is_new = ::access((config.data_dir + "/id").c_str(), F_OK) != 0;
+  if (is_new && config.listens()) HQL_TRY(mark_blank(lock.path()));
   if (const Status mounted = base::check_mounted(config.data_dir); !mounted)
     base::log_warn("data_dir: " + mounted.error().message);
   auto made = std::make_unique<RealNode>(std::move(lock));

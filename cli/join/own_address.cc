@@ -17,7 +17,6 @@
 namespace cli {
 namespace {
 
-constexpr std::uint16_t kFirstRaftPort = 8100;
 constexpr std::uint16_t kApiPortOffset = 100;
 
 std::string default_route_interface() {
@@ -31,12 +30,6 @@ std::string default_route_interface() {
   return "";
 }
 
-// A name may resolve to loopback here, and a public address may belong to a NAT gateway. The node then listens on all interfaces.
-bool is_own_ip(const std::string& host) {
-  if (!net::is_loopback(net::Address{host, 0}) && !net::numeric_address({host, 0})) return false;
-  return static_cast<bool>(net::check_listener(net::to_string({host, 0}), "", net::Reach::kAnywhere, net::Port::kAny));
-}
-
 net::Address api_address_of(const net::Address& raft) {
   return {raft.host, static_cast<std::uint16_t>(raft.port + kApiPortOffset)};
 }
@@ -47,6 +40,12 @@ base::Status check_port_is_free(const net::Address& address) {
 }
 
 }  // namespace
+
+// A name may resolve to loopback here, and a public address may belong to a NAT gateway. The node then listens on all interfaces.
+bool is_own_ip(const std::string& host) {
+  if (!net::is_loopback(net::Address{host, 0}) && !net::numeric_address({host, 0})) return false;
+  return static_cast<bool>(net::check_listener(net::to_string({host, 0}), "", net::Reach::kAnywhere, net::Port::kAny));
+}
 
 base::Result<net::Address> parse_own_address(const std::string& text) {
   const bool is_bare_ipv6 = net::numeric_address({text, 0}) && text.find(':') != std::string::npos;
@@ -110,7 +109,7 @@ void save_own_address(base::Json& settings, base::NodeId id, const net::Address&
 
 base::Status move_saved_address(const node::Config& config, const std::string& text, Move move) {
   HQL_ASSIGN(address, parse_own_address(text));
-  if (!server::is_saved(config, "nodes"))
+  if (!config.is_saved("nodes"))
     return base::make_error(base::Code::kConfig, config.listens()
                                                      ? "--address: this node's address is in `nodes`; change it there"
                                                      : "--address needs a token: give --token");
@@ -125,9 +124,8 @@ base::Status move_saved_address(const node::Config& config, const std::string& t
                                                      "one, stop it, and start it without a token. Nothing was changed");
   if (address.port != before.port) HQL_TRY(choose_ports(address));
   tell_user("moving " + node + " from " + net::to_string(before) + " to " + net::to_string(address));
-  HQL_ASSIGN(settings, server::read_saved_settings(config.data_dir));
-  save_own_address(settings, config.node_id, address);
-  return server::write_saved_settings(config.data_dir, settings);
+  return server::edit_saved_settings(config.data_dir,
+                                     [&](base::Json& saved) { save_own_address(saved, config.node_id, address); });
 }
 
 }  // namespace cli

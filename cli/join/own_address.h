@@ -12,6 +12,10 @@
 
 namespace cli {
 
+inline constexpr std::uint16_t kFirstRaftPort = 8100;
+
+// Whether `host` is an IP address that this machine has now.
+bool is_own_ip(const std::string& host);
 // The value of --address: HOST or HOST:PORT. Port 0: none was given. kArgument.
 base::Result<net::Address> parse_own_address(const std::string& text);
 // This machine's address on the interface of its default route, or its only one. kArgument: the user must choose.

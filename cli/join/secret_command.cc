@@ -10,9 +10,11 @@
 
 #include "base/os/posix_env.h"
 #include "cli/command.h"
+#include "cli/join/settings_file.h"
 #include "cli/run/mapped_path.h"
 #include "net/peer/call.h"
 #include "server/audit/record.h"
+#include "server/cluster/settings.h"
 #include "server/join/call_service.h"
 #include "server/start/saved_settings.h"
 
@@ -44,6 +46,8 @@ base::Result<MemberAddresses> connected_members(const node::Config& config) {
                                                   " is not connected, and would miss the new secret. Start it, "
                                                   "replace it, or remove it with hql_member_remove()");
     members[id] = member.value("raft_addr", "");
+    if (members[id].empty())
+      return base::make_error(Code::kBusy, "node " + std::to_string(id) + " is just getting its address; try again");
   }
   return members;
 }
@@ -111,9 +115,18 @@ base::Status rotate_raft(const node::Config& config) {
   return {};
 }
 
+bool is_password_of_cluster(const node::Config& config) {
+  const auto saved = server::read_saved_settings(config.data_dir);
+  return saved && server::settings_in(*saved).contains("secret_api");
+}
+
 base::Status rotate_api(const Parsed& parsed, const node::Config& config) {
   const Rotation rotation = rotation_of("secret_api", config.secret_api, config.secret_api_previous);
-  HQL_TRY(spread_secret(config, rotation));
+  const base::Json both = {{"secret_api", rotation.new_value}, {"secret_api_previous", rotation.old_value}};
+  if (is_password_of_cluster(config))
+    HQL_TRY(change_cluster_settings(config, {{"set", both}}, kSecretAskMs));
+  else
+    HQL_TRY(spread_secret(config, rotation));
   tell_user("all nodes accept this new secret_api and the old one. When your clients have it, run `hiqlite secret" +
             config_option(parsed) + " --finish`");
   std::puts(rotation.new_value.c_str());
@@ -121,6 +134,11 @@ base::Status rotate_api(const Parsed& parsed, const node::Config& config) {
 }
 
 base::Status finish_api(const node::Config& config) {
+  if (is_password_of_cluster(config)) {
+    HQL_TRY(change_cluster_settings(config, {{"set", {{"secret_api_previous", nullptr}}}}, kSecretAskMs));
+    tell_user("the cluster accepts only the latest secret_api");
+    return {};
+  }
   HQL_ASSIGN(members, running_members(config));
   const Rotation rotation{"secret_api", config.secret_api_previous, config.secret_api};
   if (!rotation.old_value.empty()) HQL_TRY(spread_secret(config, rotation));
@@ -147,8 +165,8 @@ int run_secret(const Parsed& parsed) {
     audit::record(*config, {"secret_show"});
     return std::puts(config->secret_api.c_str()) < 0 ? kFailed : kOk;
   }
-  if (!config->listens() || !config->raft_tls() ||
-      !server::is_saved(*config, which == "raft" ? "secret_raft" : "secret_api"))
+  if (((!config->listens() || !config->raft_tls()) && (which == "raft" || !is_password_of_cluster(*config))) ||
+      !config->is_saved(which == "raft" ? "secret_raft" : "secret_api"))
     return report(base::make_error(Code::kConfig,
                                    "this secret is in the configuration or the environment; change it there, with its "
                                    "key *_previous (docs/operations/security.md, \"Rotate a secret\")"));

@@ -16,6 +16,7 @@
 #include "server/start/data_dir_access.h"
 #include "server/start/launcher_variables.h"
 #include "server/start/protection.h"
+#include "server/start/saved_settings.h"
 
 namespace cli {
 namespace {
@@ -34,7 +35,8 @@ NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir)
     : data_dir_(std::move(data_dir)),
       config_(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt),
       words_{own_program(), "serve", "--while-used"},
-      user_mark_(data_dir_, server::kUsers) {
+      user_mark_(data_dir_, server::kUsers),
+      trial_mark_(data_dir_, server::kTrial) {
   if (config_) words_.insert(words_.end(), {"-c", *config_});
   words_.insert(words_.end(), {"--data-dir", data_dir_});
 }
@@ -50,7 +52,15 @@ base::Result<pid_t> NodeKeeper::start() {
   const std::optional<base::FileOwner> user = heir_ ? heir_ : user_for_root(data_dir_);
   if (user) HQL_TRY(server::give_data_dir(data_dir_, *user));
   user_ = user ? user->user : ::geteuid();
+  // A node on a full disk must start without the mark.
+  if (is_on_trial_ && ::access(server::saved_settings_path(data_dir_).c_str(), F_OK) == 0)
+    static_cast<void>(trial_mark_.set());
   return start_child(Role::kNode, words_, own_environment(), user);
+}
+
+void NodeKeeper::end_trial() {
+  is_on_trial_ = false;
+  trial_mark_.clear();
 }
 
 // Empty: nothing is against it.

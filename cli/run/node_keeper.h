@@ -33,6 +33,8 @@ class NodeKeeper {
   // For a launcher that is root: a process of its program has become `user`, and is about to open the mapped file `place`.
   // True: the node has stopped, and tick() starts it as that user. That happens once, and only for a user who could write a plain file there.
   bool give_to(base::FileOwner user, const std::string& place);
+  // The program has run for a while, so a new node may vote.
+  void end_trial();
   [[nodiscard]] pid_t pid() const { return pid_; }  // 0: it has no child
   // Stops the child, if there is one. False: its stop has failed, and standard error says why.
   bool stop();
@@ -46,6 +48,8 @@ class NodeKeeper {
   const std::optional<std::string> config_;  // of -c
   std::vector<std::string> words_;
   server::Mark user_mark_;
+  server::Mark trial_mark_;
+  bool is_on_trial_ = true;
   pid_t pid_ = 0;
   uid_t user_ = 0;                       // of the child
   std::optional<base::FileOwner> heir_;  // from give_to()

@@ -24,16 +24,6 @@
 namespace cli {
 namespace {
 
-std::string find_in_path(const std::string& command) {
-  if (command.find('/') != std::string::npos) return command;
-  const char* const folders = std::getenv("PATH");
-  std::istringstream list(folders != nullptr ? folders : "/bin:/usr/bin");
-  for (std::string folder; std::getline(list, folder, ':');)
-    if (std::string path = (std::filesystem::path(folder) / command).string(); ::access(path.c_str(), X_OK) == 0)
-      return path;
-  return {};
-}
-
 // The command in "#!/usr/bin/node" or "#!/usr/bin/env node". Empty: the file is no script.
 std::string interpreter_of(const std::string& path) {
   std::array<char, 256> line{};  // as much as the system reads
@@ -105,6 +95,16 @@ std::string why_unreached(const std::string& path, uid_t user) {
   if (why.empty()) why = why_content_is_unreached(bytes);
   ::munmap(file, size);
   return why;
+}
+
+std::string find_in_path(const std::string& command) {
+  if (command.find('/') != std::string::npos) return command;
+  const char* const folders = std::getenv("PATH");
+  std::istringstream list(folders != nullptr ? folders : "/bin:/usr/bin");
+  for (std::string folder; std::getline(list, folder, ':');)
+    if (std::string path = (std::filesystem::path(folder) / command).string(); ::access(path.c_str(), X_OK) == 0)
+      return path;
+  return {};
 }
 
 std::string executable_of(const std::string& command) {

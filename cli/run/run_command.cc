@@ -3,23 +3,28 @@
 
 #include <algorithm>
 #include <array>
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <list>
 #include <system_error>
 
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "base/text/quoting.h"
 #include "cli/check/check.h"
 #include "cli/command.h"
 #include "cli/host.h"
 #include "cli/join/join_by_token.h"
+#include "cli/join/node_place.h"
 #include "cli/mount/mounting.h"
 #include "cli/run/adoption.h"
 #include "cli/run/database_listing.h"
 #include "cli/run/pending_imports.h"
 #include "cli/run/preloading.h"
+#include "cli/run/program_file.h"
 #include "cli/run/supervisor.h"
+#include "cli/serve/systemd_unit.h"
 #include "ext/preload/settings.h"
 #include "server/start/data_dir_lock.h"
 #include "vfs/mapped/placeholder.h"
@@ -43,6 +48,8 @@ constexpr long kInitLeaseMs = 6000;
 constexpr int kElectionsInLease = 6;
 // Beside nodes that run already, nothing tells of a launcher that starts a moment later.
 constexpr base::Micros kOtherImportsWait = 5 * base::kSecond;
+constexpr base::Micros kRestartPauseMin = base::kSecond;
+constexpr base::Micros kRestartPauseMax = 16 * base::kSecond;
 constexpr long kLeaseMsMin = 1000;
 constexpr long kLeaseMsMax = 600'000;
 
@@ -67,7 +74,7 @@ class Launch {
         mappings_(std::move(mappings)),
         preloading_(preloading),
         mount_(std::move(mount)),
-        supervisor_(parsed, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
+        supervisor_(parsed, config, data_dir_, paths, [this](const MappedPath& mapped) { import_files({mapped}); }) {}
 
   Ending run() {
     if (!succeeds(supervisor_.ready_check().start(parsed_, data_dir_))) return *supervisor_.ending();
@@ -75,7 +82,9 @@ class Launch {
     if (parsed_.has("init")) supervisor_.ready_check().reach(ReadyCheck::Stage::kInit);
     if (parsed_.has("init")) {
       const char* const fence_key = parsed_.has("init-exclusive") ? vfs::kExclusiveInitLock : kInitLock;
-      const Ending ended = run_exclusive(kInitLock, fence_key, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
+      const Ending ended = until_success("--init", [&] {
+        return run_exclusive(kInitLock, fence_key, kInitWait, {"/bin/sh", "-c", parsed_.get("init")});
+      });
       if (const int number = supervisor_.stop_signal(); number != 0) return {128 + number, number};
       if (ended.code != 0 && !supervisor_.ending())
         say("--init has failed with exit code " + std::to_string(ended.code) +
@@ -83,7 +92,7 @@ class Launch {
       if (ended.code != 0) return ended;
       supervisor_.take_empty_backup();  // it was reported, and a migration that has succeeded is no reason to stay down
     }
-    const Ending ended = run_program();
+    const Ending ended = until_success("the program", [this] { return run_program(); });
     if (ended.code != 0 || supervisor_.stop_signal() != 0 || !supervisor_.take_empty_backup()) return ended;
     say("the program has ended with 0, but a copy beside the database has no data; exit code 1");
     return Ending{kFailed};
@@ -98,7 +107,25 @@ class Launch {
   }
 
  private:
+  // With --restart the node runs on meanwhile. A singleton's lock is free during the pause, so a standby takes it.
+  Ending until_success(const std::string& what, const std::function<Ending()>& attempt) {
+    for (base::Micros pause = kRestartPauseMin;; pause = std::min(2 * pause, kRestartPauseMax)) {
+      const base::Micros began = base::now();
+      const Ending ended = attempt();
+      if (ended.code == 0 || !parsed_.has("restart") || supervisor_.ending() || supervisor_.stop_signal() != 0)
+        return ended;
+      if (base::now() - began > kRestartPauseMax) pause = kRestartPauseMin;
+      say(what + " has ended " +
+          (ended.signal != 0 ? "by signal " + std::to_string(ended.signal)
+                             : "with exit code " + std::to_string(ended.code)) +
+          "; it restarts in " + std::to_string(pause / base::kSecond) + " s, and the node runs on");
+      supervisor_.pause_before_restart(pause);
+      if (supervisor_.ending()) return *supervisor_.ending();
+    }
+  }
+
   Ending run_program() {
+    supervisor_.begin_trial();
     supervisor_.ready_check().reach(ReadyCheck::Stage::kProgram);
     const std::string name = parsed_.get("singleton");
     if (!name.empty())
@@ -360,10 +387,18 @@ std::string wrong_usage(const Parsed& parsed) {
   return ReadyCheck::wrong_usage(parsed);
 }
 
+// A typing error must neither add a member nor be repeated for ever. But --init may create the program.
+base::Status check_program_exists(const Parsed& parsed) {
+  const std::string& program = parsed.words.front();
+  const bool lasts = has_token(parsed) || parsed.has("restart") || parsed.has("install-service");
+  if (!lasts || parsed.has("init") || ::access(find_in_path(program).c_str(), F_OK) == 0) return {};
+  return base::make_error(base::Code::kNotFound, "cannot run " + program + ": " + base::errno_text(ENOENT));
+}
+
 base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>& paths,
                             const std::vector<vfs::Mapping>& mappings) {
   HQL_ASSIGN(mounts, chooses_mount(parsed, paths));
-  HQL_TRY(join_by_token(parsed));
+  HQL_TRY(find_node_place(parsed));
   HQL_ASSIGN(config, load_config(parsed));
   std::error_code error;
   const std::string data_dir =
@@ -393,6 +428,8 @@ int run_run(const Parsed& parsed) {
   if (!mappings) return usage_error(*parsed.command, mappings.error().message);
   if (const std::string wrong = wrong_usage(parsed); !wrong.empty()) return usage_error(*parsed.command, wrong);
   if (parsed.has("check")) return check_program(parsed, *paths, *mappings);
+  if (const base::Status found = check_program_exists(parsed); !found) return ending_of(found.error()).code;
+  if (parsed.has("install-service") || parsed.has("service-user")) return install_service(parsed);
   const auto ending = launch(parsed, *paths, *mappings);
   return ending ? end_like(*ending) : report(ending.error());
 }

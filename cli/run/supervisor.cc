@@ -27,14 +27,17 @@ constexpr base::Micros kSayAfter = 2 * base::kSecond;
 constexpr base::Micros kSayEvery = 30 * base::kSecond;
 // A template that the program does not open is imported when nobody has written it for so long.
 constexpr base::Micros kTemplateRest = 5 * base::kSecond;
+constexpr base::Micros kTrialTime = 10 * base::kSecond;
+constexpr base::Micros kRejoinWait = 3 * base::kSecond;  // a server may restart its node by itself (cli/serve/serve.cc)
 
 }  // namespace
 
-Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const std::vector<MappedPath>& paths,
-                       Adopt adopt)
+Supervisor::Supervisor(const Parsed& parsed, const node::Config& config, const std::string& data_dir,
+                       const std::vector<MappedPath>& paths, Adopt adopt)
     : data_dir_(data_dir),
       paths_(paths),
       adopt_(std::move(adopt)),
+      is_pod_(config.in_stateful_set()),
       signals_(take_over_signals()),
       node_(parsed, data_dir),
       guard_(parsed, paths, data_dir),
@@ -44,7 +47,28 @@ Supervisor::Supervisor(const Parsed& parsed, const std::string& data_dir, const 
 
 bool Supervisor::program_runs() const { return !running_.empty() && running_.front()->pid != 0; }
 
+// Kubernetes would restart a removed pod, and that start would join again.
+void Supervisor::watch_membership(const base::Status& answer) {
+  if (answer || answer.error().code != base::Code::kSuperseded || is_pod_)
+    superseded_since_ = 0;
+  else if (superseded_since_ == 0)
+    superseded_since_ = base::now();
+  if (superseded_since_ == 0 || base::now() < superseded_since_ + kRejoinWait || ending_) return;
+  fail(answer.error());
+  if (::access((data_dir_ + "/end-of-life").c_str(), F_OK) != 0)
+    ending_ = Ending{kRemovedExit};  // else the next start joins
+}
+
+void Supervisor::begin_trial() { trial_ends_at_ = base::now() + kTrialTime; }
+
+void Supervisor::pause_before_restart(base::Micros time) {
+  trial_ends_at_ = 0;
+  kill_descendants({node_.pid()});
+  for (const base::Micros end = base::now() + time; !ending_ && base::now() < end;) turn(kTick);
+}
+
 void Supervisor::update_guard(const base::Result<DatabaseListing>& listing) {
+  watch_membership(listing ? base::ok() : listing.error());
   if (!listing) return check(guard_.check());
   if (!listing->names.empty()) empty_node_ = {};
   check(guard_.update(*listing, program_runs() ? kDropGrace : 0));
@@ -134,6 +158,7 @@ void Supervisor::turn(base::Micros patience, int notes_fd) {
   ::poll(waiting.data(), waiting.size(), static_cast<int>(patience / base::kMillisecond));
   take_signals();
   if (!ending_) check(node_.tick());
+  if (!ending_ && trial_ends_at_ != 0 && base::now() >= trial_ends_at_) node_.end_trial();
   if (!ending_ && guards_) turn_guard();
 }
 
@@ -149,6 +174,7 @@ std::optional<Names> Supervisor::await_quorum(const Question& question) {
     const base::Code code = *existing ? base::Code::kInternal : existing->error().code;
     // Until its first answer the node may be starting, and nobody has the directory.
     if (code == base::Code::kPermission || code == base::Code::kDiverged) fail(existing->error());
+    watch_membership(*existing ? base::ok() : existing->error());
     if (code != base::Code::kNotStarted && !ending_) check(node_.answered());
     if (*existing && !ending_) return **existing;
     if (ending_ || base::now() < said_at + (existing->error().message == said ? kSayEvery : kSayAfter)) continue;

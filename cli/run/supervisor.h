@@ -30,7 +30,8 @@ class Supervisor {
   using Adopt = std::function<void(const MappedPath&)>;
 
   // Blocks the signals, so no other thread may run yet.
-  Supervisor(const Parsed& parsed, const std::string& data_dir, const std::vector<MappedPath>& paths, Adopt adopt);
+  Supervisor(const Parsed& parsed, const node::Config& config, const std::string& data_dir,
+             const std::vector<MappedPath>& paths, Adopt adopt);
 
   // Not empty: the launcher must end so. Every wait returns nothing then.
   [[nodiscard]] const std::optional<Ending>& ending() const { return ending_; }
@@ -49,6 +50,10 @@ class Supervisor {
   // With a lock no descendant is left. `user`: as for start_child().
   std::optional<Ending> run(const std::vector<std::string>& words, const std::vector<std::string>& environment,
                             const ClusterLock* lock, std::optional<base::FileOwner> user = std::nullopt);
+  // The program starts, or stands by. If it lasts, the node's trial ends (node/cluster/standing.h).
+  void begin_trial();
+  // Ends what the program has left behind, and waits.
+  void pause_before_restart(base::Micros time);
   // A signal has asked the launcher to end, and was forwarded.
   [[nodiscard]] int stop_signal() const { return stop_signal_; }
   bool take_empty_backup() { return guard_.take_empty_backup(); }  // see PathGuard
@@ -70,6 +75,7 @@ class Supervisor {
   void update_guard(const base::Result<DatabaseListing>& listing);
   void turn_guard();
   void check_same_node();
+  void watch_membership(const base::Status& answer);
   void take_signals();
   void reap();
   void check(const base::Status& status);
@@ -81,6 +87,7 @@ class Supervisor {
   const std::string data_dir_;
   const std::vector<MappedPath> paths_;
   const Adopt adopt_;
+  const bool is_pod_;
   const Descriptor signals_;
   NodeKeeper node_;
   PathGuard guard_;
@@ -98,6 +105,8 @@ class Supervisor {
   std::vector<Child*> running_;  // the program, and behind it the import of its template
   std::optional<Ending> ending_;
   int stop_signal_ = 0;
+  base::Micros trial_ends_at_ = 0;     // 0: no program has started
+  base::Micros superseded_since_ = 0;  // 0: the node is a member
 };
 
 }  // namespace cli

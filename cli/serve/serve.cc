@@ -20,16 +20,15 @@
 #include "base/text/c_locale.h"
 #include "base/text/json.h"
 #include "cli/command.h"
+#include "cli/command_words.h"
 #include "cli/host.h"
-#include "cli/join/join_by_token.h"
-#include "cli/node_files.h"
-#include "cli/process_ids.h"
+#include "cli/join/node_place.h"
+#include "cli/serve/claim.h"
 #include "cli/serve/client_memory.h"
 #include "cli/serve/client_stack.h"
 #include "cli/serve/free_memory.h"
-#include "cli/serve/replacement.h"
 #include "cli/serve/restart.h"
-#include "net/client_socket.h"
+#include "cli/serve/systemd_unit.h"
 #include "server/mark.h"
 #include "server/start/launcher_variables.h"
 #include "server/start/protection.h"
@@ -98,14 +97,12 @@ bool should_take_saved_address(sqlite3* db, const node::Config& config) {
 
 // A process that uses a node starts another owner for it when the first one has gone (server/new_owner.h). That one ends with its users,
 // unless the node has or had peers. The node is asked each time, because members can be added while it runs.
-Next wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& config, bool while_used) {
+Next wait_for_the_end(sqlite3* db, Claim& claim, const node::Config& config, bool while_used) {
   const base::Micros patience = 2 * base::Micros{config.statement_timeout_ms} * base::kMillisecond;
   FreeMemory memory;
   constexpr int kUnusedMax = 10;  // s
-  const timespec second{1, 0};
   for (int unused = 0; unused < kUnusedMax;) {
-    if (while_used ? is_replacement_ended(config.data_dir, signals) : ::sigtimedwait(&signals, nullptr, &second) > 0)
-      return Next::kExit;
+    if (!claim.hold()) return Next::kExit;
     int failed = kOk;
     const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
     const bool may_end = while_used && status.is_object() && status.value("alone", false);
@@ -122,61 +119,16 @@ Next wait_for_the_end(sqlite3* db, const sigset_t& signals, const node::Config& 
   return Next::kExit;
 }
 
-// The words of a process, each with a zero behind it. "": it has ended, or belongs to somebody else.
-std::string words_of(const std::string& process) {
-  std::string words;
-  if (std::FILE* const file = std::fopen(("/proc/" + process + "/cmdline").c_str(), "re")) {
-    for (int c = std::fgetc(file); c != EOF; c = std::fgetc(file)) words += static_cast<char>(c);
-    std::fclose(file);
-  }
-  return words;
-}
-
 // This process becomes a new `hiqlite serve` with the same arguments and the same id. What it held is free then, as after its end.
 void begin_anew() {
-  std::string words = words_of("self");
+  std::vector<std::string> words = words_in_proc("self");
   std::vector<char*> arguments;
-  for (std::size_t at = 0; at < words.size(); at += std::strlen(&words[at]) + 1) arguments.push_back(&words[at]);
+  arguments.reserve(words.size() + 1);
+  for (std::string& word : words) arguments.push_back(word.data());
   arguments.push_back(nullptr);
   base::flush_output();
   ::execv("/proc/self/exe", arguments.data());
   base::write_output(STDERR_FILENO, "hiqlite: cannot restart: " + base::errno_text(errno) + "\n");
-}
-
-// A replacement server of an earlier release needs a signal (cli/serve/replacement.h). False: `owner` is another kind of process, or did not
-// end in time.
-bool takes_the_place_of(int owner, const sigset_t& signals) {
-  constexpr int kLooksMax = 3000;
-  const timespec pause{0, 20'000'000};
-  if (owner <= 0 || process_ids("self").size() != 1) return false;  // /proc cannot say what it is
-  if (words_of(std::to_string(owner)).find("--while-used") == std::string::npos) return false;
-  if (::kill(owner, SIGTERM) != 0) return errno == ESRCH;
-  for (int look = 0; look < kLooksMax; ++look) {
-    if (words_of(std::to_string(owner)).empty()) return true;  // also if nobody has waited for it yet
-    if (::sigtimedwait(&signals, nullptr, &pause) > 0) return false;
-  }
-  return false;
-}
-
-// The id of the node's owner in the PID namespace of this process. 0: it has none here. The id in `status` is of the owner's namespace, and the
-// first process of every container has the id 1.
-base::Result<int> find_owner(const base::Json& status) {
-  constexpr base::Micros kConnectMax = 60 * base::kSecond;
-  const std::string path = status.value("data_dir", std::string()) + "/sock";
-  HQL_ASSIGN(connection, net::ClientSocket::open_local(path, base::posix_env().now() + kConnectMax));
-  HQL_ASSIGN(peer, connection->peer_process());
-  return peer == ::getpid() ? status.value("pid", 0) : peer;  // this process is the owner only if both say so
-}
-
-int report_owner(int owner, const base::Json& status) {
-  const std::string process = owner != 0
-                                  ? std::to_string(owner)
-                                  : std::to_string(status.value("pid", 0)) + " of another container (PID namespace)";
-  base::write_output(STDERR_FILENO, "hiqlite: HQL_OWNED: data_dir \"" + status.value("data_dir", std::string()) +
-                                        "\" is used by pid " + process + ", node " +
-                                        std::to_string(status.value("node_id", 0)) +
-                                        "; that process must end first, and another node needs its own data_dir\n");
-  return exit_code(base::Code::kOwned);
 }
 
 // A server that nobody told an address is there for clients of this machine. Another owner of an embedded node (--while-used) listens where that
@@ -209,11 +161,6 @@ base::Status prepare_start(const Parsed& parsed, const node::Config& config) {
   return server::is_vacant(config.data_dir) ? server::check_protection(config) : base::ok();
 }
 
-int leave_to_other_server(const std::string& data_dir) {
-  base::write_output(STDOUT_FILENO, "hiqlite: another process runs the node of " + data_dir + "\n");
-  return kOk;
-}
-
 }  // namespace
 
 void allow_descriptors(std::uint64_t wanted) {
@@ -227,7 +174,8 @@ int run_serve(const Parsed& parsed) {
   std::signal(SIGHUP, SIG_IGN);  // a closed terminal, or logrotate; certificates and users are reloaded without it
   ::unsetenv(vfs::kLauncherFenceVariable);  // a server outlives the lock of the program that has started it
   const long ready_fd = parsed.number("ready-fd", -1, 0, 1 << 20);
-  if (const auto joined = join_by_token(parsed); !joined) return report(joined.error());
+  if (parsed.has("install-service") || parsed.has("service-user")) return install_service(parsed);
+  if (const auto placed = find_node_place(parsed); !placed) return report(placed.error());
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   if (const auto prepared = prepare_start(parsed, *config); !prepared) return report(prepared.error());
@@ -238,37 +186,29 @@ int run_serve(const Parsed& parsed) {
   ::pthread_sigmask(SIG_BLOCK, &signals, nullptr);
   std::signal(SIGPIPE, SIG_IGN);
 
-  server::Mark mark(config->data_dir, server::kServer);
-  // Before the first start the directory is the user's, and hql_start() checks what is in it.
-  const auto identity = read_identity(base::posix_env(), config->data_dir + "/id");
-  if (parsed.has("while-used")) {
-    if (!may_replace(config->data_dir)) return leave_to_other_server(config->data_dir);
-  } else if (identity && identity->node == config->node_id && mark.set()) {
-    if (!await_end_of_replacement(config->data_dir, signals)) return kOk;
-  }
   limit_client_memory();
   const auto host = open_host();
   if (!host) return report(host.error());
   sqlite3* const db = host->get();
-  int failed = kOk;
+  const bool while_used = parsed.has("while-used");
+  Claim claim(while_used ? server::Claimant::kReplacement : server::Claimant::kService, config->data_dir, signals);
   // hql_start() must find the same configuration as we did above. Without -c it
   // follows the same rules, and load_config() has put --data-dir into the environment.
-  query(db, parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"), failed);
-  if (failed != kOk) return failed;
+  ::setenv(server::kOwnerOnlyVariable, "1", 1);
+  const auto runs = claim.acquire([&]() -> base::Status {
+    HQL_TRY(ask_sql(db, parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config")));
+    return {};
+  });
+  if (!runs) return report(runs.error());
+  if (!*runs && while_used)
+    base::write_output(STDOUT_FILENO, "hiqlite: another process runs the node of " + config->data_dir + "\n");
+  if (!*runs) return kOk;
+  int failed = kOk;
   const auto status = base::read_json_or_discard(query(db, "SELECT hql_status('brief')", "", failed));
   if (failed != kOk || !status.is_object()) return failed != kOk ? failed : int{kFailed};
-  const auto owner = find_owner(status);
-  if (!owner) return report(owner.error());
-  if (*owner != ::getpid()) {  // hql_start() has only attached to it
-    if (parsed.has("while-used")) return leave_to_other_server(config->data_dir);
-    if (takes_the_place_of(*owner, signals)) begin_anew();
-    return report_owner(*owner, status);
-  }
-  if (!parsed.has("while-used")) static_cast<void>(mark.set());
-  if (parsed.has("while-used") && !identity) may_replace(config->data_dir);  // the directory may be new
   announce(status, ready_fd);
 
-  const Next next = wait_for_the_end(db, signals, *config, parsed.has("while-used"));
+  const Next next = wait_for_the_end(db, claim, *config, while_used);
   const bool anew = next != Next::kExit;
   // After STOPPING=1 systemd waits for the end of the process, and kills it if that does not come.
   tell_system(anew ? "STATUS=restarting" : "STOPPING=1");

@@ -81,7 +81,10 @@
   X(69, kFindDatabase,   "find database",   kReads,       kAlways,      kAnywhere,   kQuery,     kNode,     kText|kNumber|kTimeout) \
   X(70, kReportIndex,    "report index",    kNone,        kAlways,      kOtherHosts, kStatus,    kNode,     0) \
   X(71, kCheckPages,     "check pages",     kNone,        kNever,       kSameHost,   kAll,       kWriters,  kRequest) \
-  X(72, kAudit,          "audit",           kNone,        kNever,       kSameHost,   kAll,       kNode,     kText)
+  X(72, kAudit,          "audit",           kNone,        kNever,       kSameHost,   kAll,       kNode,     kText) \
+  X(73, kSettings,       "settings",        kWaits,       kAlways,      kAnywhere,   kAll,       kCluster,  kTimeout) \
+  X(74, kChangeSettings, "change settings", kWrites,      kNever,       kAnywhere,   kAll,       kCluster,  kText|kTimeout) \
+  X(75, kSyncTokens,     "sync tokens",     kWaits,       kAlways,      kSameHost,   kAll,       kCluster,  kTimeout)
 // clang-format on
 
 namespace rpc {
@@ -108,7 +111,15 @@ enum class Repeat : std::uint8_t {
   kNever,
 };
 enum class Callers : std::uint8_t { kAnywhere, kSameHost, kOtherHosts };
-enum class Handler : std::uint8_t { kNode, kShared, kKv, kBackups, kWriters, kActivity };  // server/service/service.cc
+enum class Handler : std::uint8_t {
+  kNode,
+  kShared,
+  kKv,
+  kBackups,
+  kWriters,
+  kActivity,
+  kCluster
+};  // server/service/service.cc
 // The fields of Call that are sent, in this order.
 enum Argument : unsigned { kText = 1, kNumber = 2, kTimeout = 4, kRequest = 8, kKey = 16, kWait = 32 };
 

@@ -73,9 +73,9 @@ base::Status register_group(sqlite3* db, Caller& caller, std::span<const SqlFunc
 
 base::Status register_functions(sqlite3* db) {
   const std::unique_ptr<Caller, void (*)(void*)> caller(Caller::make(db), Caller::release);
-  for (const auto group :
-       {std::span<const SqlFunction>(kFunctions), node_functions(), member_functions(), write_functions(),
-        file_functions(), backup_functions(), cache_functions(), lock_functions(), message_functions(), kv_functions()})
+  for (const auto group : {std::span<const SqlFunction>(kFunctions), node_functions(), member_functions(),
+                           config_functions(), write_functions(), file_functions(), backup_functions(),
+                           cache_functions(), lock_functions(), message_functions(), kv_functions()})
     HQL_TRY(register_group(db, *caller, group));
   HQL_TRY(exec::register_joining(db));
   HQL_TRY(register_sets(*caller));

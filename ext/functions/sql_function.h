@@ -33,6 +33,7 @@ inline constexpr int kActs = SQLITE_UTF8 | SQLITE_DIRECTONLY;
 // The groups, one per file.
 std::span<const SqlFunction> node_functions();     // node_functions.cc
 std::span<const SqlFunction> member_functions();   // member_functions.cc
+std::span<const SqlFunction> config_functions();   // config_functions.cc
 std::span<const SqlFunction> write_functions();    // write_functions.cc
 std::span<const SqlFunction> file_functions();     // file_functions.cc
 std::span<const SqlFunction> backup_functions();   // backup_functions.cc

@@ -27,7 +27,10 @@ std::vector<base::PeerAddress> TcpTransport::Impl::with_ids(const std::vector<ba
     if (!address.id)
       address.id = ids_.try_emplace(address.raft_addr, base::NodeId(kUnnamed + ids_.size())).first->second;
     const auto same = [&address](const base::PeerAddress& other) { return other.id == address.id; };
-    if (std::none_of(out.begin(), out.end(), same)) out.push_back(std::move(address));
+    if (const auto known = std::find_if(out.begin(), out.end(), same); known == out.end())
+      out.push_back(std::move(address));
+    else if (known->other_addr.empty() && known->raft_addr != address.raft_addr)
+      known->other_addr = address.raft_addr;
   }
   return out;
 }
@@ -40,8 +43,13 @@ void TcpTransport::Impl::found_id(base::NodeId unnamed, base::NodeId id) {
   peers_.erase(unnamed);
   ids_[address.raft_addr] = id;
   Peer& peer = peers_[id];
-  if (!peer.address.raft_addr.empty()) return;  // it is in the list by its id as well
-  peer.address = address;
+  if (peer.address.raft_addr.empty()) {
+    peer.address = address;
+  } else if (peer.address.other_addr.empty() && peer.address.raft_addr != address.raft_addr) {
+    peer.address.other_addr = address.raft_addr;  // it is in the list by its id as well, and has moved
+  } else {
+    return;
+  }
   peer.guest = false;
   if (peer.idle()) dial_after(peer, 0);
 }

@@ -103,6 +103,7 @@ class Bootstrap {
   Actions take_actions();
 
   [[nodiscard]] bool belongs() const { return static_cast<bool>(cluster_); }
+  [[nodiscard]] bool is_founder() const { return first_ && first_->is_voter(options_.self); }
   [[nodiscard]] const Ballot& cluster() const { return cluster_; }
   [[nodiscard]] const Ballot& promise() const { return promise_; }
   [[nodiscard]] const Ballot& joining() const { return joining_; }

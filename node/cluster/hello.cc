@@ -148,13 +148,19 @@ base::SharedBytes make_announcement(base::Format known, Level level, base::NodeI
   return make_frame(FrameKind::kAnnouncement, 0, body.view());
 }
 
-base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source, LeaseTimes times) {
+base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source, LeaseTimes times,
+                                    const std::optional<Standing>& standing) {
   Writer body;
   body.u8(known);
   body.u8(static_cast<std::uint8_t>(level));
   body.u64(source.value);
   body.u16(times.configured_ms);
   body.u16(times.recorded_ms);
+  if (standing) {
+    for (const bool flag : {standing->by_token, standing->on_trial, standing->mirrored}) body.u8(flag ? 1 : 0);
+    body.u16(static_cast<std::uint16_t>(standing->connected.size()));
+    for (const base::NodeId id : standing->connected) body.u64(id.value);
+  }
   return make_frame(FrameKind::kAnnouncement, 0, body.view());
 }
 
@@ -180,6 +186,14 @@ std::optional<LeaseTimes> announced_lease_times(const Frame& frame) {
   Reader in(frame.body.subspan(std::min(kAt, frame.body.size())));
   const LeaseTimes times{in.u16(), in.u16()};
   return in.ok() ? std::optional(times) : std::nullopt;
+}
+
+std::optional<Standing> announced_standing(const Frame& frame) {
+  constexpr std::size_t kAt = 14;
+  Reader in(frame.body.subspan(std::min(kAt, frame.body.size())));
+  Standing standing{in.u8() != 0, in.u8() != 0, in.u8() != 0, {}};
+  for (std::uint16_t left = in.u16(); left > 0 && in.ok(); --left) standing.connected.emplace(in.u64());
+  return in.ok() ? std::optional(standing) : std::nullopt;
 }
 
 base::Bytes encode(const Forward& forward) {

@@ -11,6 +11,7 @@
 #include "base/format.h"
 #include "base/ids.h"
 #include "base/result.h"
+#include "node/cluster/standing.h"
 #include "node/config/config.h"
 #include "node/storage/meta.h"
 #include "raft/config.h"
@@ -94,7 +95,9 @@ enum class Level : std::uint8_t {
   kRenewals = 4,      // FrameKind::kRenewal
   kStaging = 5,       // LeaseWord::Kind::kStaged
   kHolds = 6,         // no message: it obeys the hold of a migration (node/write/migration_hold.h)
-  kNewest = kHolds,
+  kSettings =
+      7,  // its announcement has a Standing, and it obeys the settings of the cluster (server/cluster/settings.h)
+  kNewest = kSettings,
 };
 // The newest format that the sender understands, and its level. A node that has never heard of announcements ignores this frame.
 base::SharedBytes make_announcement(base::Format known, Level level = Level::kBase, base::NodeId source = {});
@@ -111,9 +114,12 @@ struct LeaseTimes {
   std::uint16_t recorded_ms = 0;    // the agreed time that it would know after a restart
   bool operator==(const LeaseTimes&) const = default;
 };
-base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source, LeaseTimes times);
+base::SharedBytes make_announcement(base::Format known, Level level, base::NodeId source, LeaseTimes times,
+                                    const std::optional<Standing>& standing = {});
 // Nothing: the sender's release knows only the default time.
 std::optional<LeaseTimes> announced_lease_times(const Frame& frame);
+// Nothing: the sender's release has none.
+std::optional<Standing> announced_standing(const Frame& frame);
 
 // An origin asks the leader to execute; R7. The leader may forget what it took of this origin below `lowest_pending`.
 struct Forward {

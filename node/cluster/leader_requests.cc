@@ -206,6 +206,9 @@ Status LeaderRequests::order_here(const MemberOrder& order) {
 }
 
 Status LeaderRequests::transfer_from_here(NodeId to) {
+  // A mirror must vote before it can lead. Its asker asks again.
+  for (const base::Member mirror : members_.mirrors(driver_.core().status().configuration))
+    if (!to || to == mirror.id) return members_.carry_out({MemberAct::kPromote, mirror.id, "", "", false});
   base::Member member;
   if (to) {
     for (const raft::MemberInfo& info : driver_.core().status().configuration.voters)

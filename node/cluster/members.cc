@@ -93,11 +93,37 @@ void Members::connect() {
   std::vector<base::PeerAddress> list;
   list.reserve(known.size() + site_.config.join.size());
   for (const auto& [id, peer] : known) list.push_back(peer);
-  for (const std::string& address : site_.config.join) list.push_back({{}, address, {}});
+  // After a move of several nodes only `join` has their addresses.
+  const auto is_known = [&](const std::string& address) {
+    const auto has = [&address](const auto& each) { return each.second.raft_addr == address; };
+    return address == site_.config.self()->raft_addr || std::any_of(known.begin(), known.end(), has);
+  };
+  for (const std::string& address : site_.config.join)
+    if (!is_known(address)) list.push_back({{}, address, {}});
   // Who has just lost its place stays connected until it knows.
   for (const auto& [id, peer] : peers_.all())
     if (known.count(id) == 0 && was_member(peer.member)) list.push_back({id, peer.hello.raft_addr, {}});
   peers_.connect_to(std::move(list));
+}
+
+std::vector<Member> Members::mirrors(const raft::Configuration& now) const {
+  std::vector<Member> found;
+  for (const raft::MemberInfo& info : now.learners) {
+    const auto standing = peers_.standings().find(info.member.id);
+    if (now.voters.size() == 1 && !info.stays_learner && peers_.reachable(info.member) &&
+        standing != peers_.standings().end() && standing->second.by_token)
+      found.push_back(info.member);
+  }
+  return found;
+}
+
+bool Members::awaits_launcher(const raft::Configuration& now, const raft::Configuration& next) {
+  const bool waits = now.voters.size() == 1 && next.voters.size() > 1 && hub_.has_marked_session();
+  if (!std::exchange(awaits_launcher_, waits) && waits)
+    site_.events.add(
+        "member",
+        "the second voter waits for the next lease renewal of a launcher here; if this lasts, that launcher is paused");
+  return waits;
 }
 
 void Members::let_in() {
@@ -105,6 +131,7 @@ void Members::let_in() {
   std::erase_if(invited_, [this](const auto& each) { return each.second.until < site_.now(); });
   const raft::Status status = driver_.core().status();
   std::vector<raft::MemberInfo> connected;
+  Standings standings = peers_.standings();
   if (const NodeAddress* const own = site_.config.self())
     connected.push_back({site_.self, own->raft_addr, own->api_addr, site_.config.learner_only,
                          static_cast<std::uint8_t>(site_.config.kv_weight)});
@@ -116,16 +143,12 @@ void Members::let_in() {
     if (const auto invited = invited_.find(id); invited != invited_.end())
       info.stays_learner |= invited->second.order.stays_learner;
     connected.push_back(std::move(info));
+    if (peers_.awaits_standing(peer)) standings[id] = {.by_token = true, .on_trial = true, .connected = {}};
   }
-  const auto change = plan_change(status, connected);
-  if (!change || opening_) return;
-  const bool waits =
-      status.configuration.voters.size() == 1 && change->next.voters.size() > 1 && hub_.has_marked_session();
-  if (!std::exchange(awaits_launcher_, waits) && waits)
-    site_.events.add(
-        "member",
-        "the second voter waits for the next lease renewal of a launcher here; if this lasts, that launcher is paused");
-  if (waits) return;
+  const std::vector<Member> waiting = mirrors(status.configuration);
+  driver_.core().set_mirrors({waiting.begin(), waiting.end()});
+  const auto change = plan_change(status, connected, standings);
+  if (!change || opening_ || awaits_launcher(status.configuration, change->next)) return;
   if (!meta_.get().others && change->next.all().size() > 1) {
     opening_ = true;  // from then on this node's files are not the only copy
     return meta_.change([](Meta& meta) { meta.others = true; }, [this] { opening_ = false; });
@@ -169,6 +192,7 @@ base::Status Members::carry_out(const MemberOrder& order) {
   };
   HQL_ASSIGN(change, plan_order(status, order, answers));
   if (change) {
+    if (awaits_launcher(status.configuration, change->next)) return base::ok();
     if (driver_.core().change_configuration(change->next))
       site_.events.add("member", change->what + ", by the operator");
     driver_.pump();

@@ -39,6 +39,9 @@ class Members {
   // A member has this id, or the operator has asked for it, or `nodes` lists it and it was not removed. Needs the core.
   [[nodiscard]] bool expects(base::NodeId id) const;
 
+  // The connected learners that came by a token, and wait beside an only voter (raft/mirror.cc).
+  [[nodiscard]] std::vector<base::Member> mirrors(const raft::Configuration& now) const;
+
   // Connects to everybody who belongs to the cluster: as the own `nodes` say, and as the cluster itself does.
   void connect();
   // The leader makes connected nodes that may enter learners, then voters, and writes down new addresses.
@@ -68,6 +71,7 @@ class Members {
   };
   // Whether this node leads now. It then remembers the term.
   bool note_leadership();
+  bool awaits_launcher(const raft::Configuration& now, const raft::Configuration& next);
   void report_change(base::LogId entry);
   [[nodiscard]] bool was_member(base::Member member) const;
   [[nodiscard]] bool may_enter(const Peer& peer);

@@ -43,6 +43,37 @@ bool promote(const raft::Status& status, const MemberInfo& info, MembershipChang
   return true;
 }
 
+// A replacement takes the place of a voter that is missing, so it endangers nothing.
+bool must_wait(const Configuration& now, const Standings& standings, NodeId id) {
+  const auto standing = standings.find(id);
+  const auto has_id = [id](const MemberInfo& voter) { return voter.member.id == id; };
+  return standing != standings.end() && standing->second.by_token &&
+         std::none_of(now.voters.begin(), now.voters.end(), has_id);
+}
+
+// One more voter beside several, or two beside the only one.
+std::optional<MembershipChange> promote_waiting(const raft::Status& status, const List& connected,
+                                                const Standings& standings) {
+  const Configuration& now = status.configuration;
+  const auto promote_if_safe = [&](const MemberInfo& info, MembershipChange& change) {
+    const NodeId id = info.member.id;
+    const auto is_cut_off = [&](const MemberInfo& other) {
+      return other.member.id != id && change.next.is_voter(other.member) && !are_linked(standings, id, other.member.id);
+    };
+    return must_wait(now, standings, id) && !standings.at(id).on_trial &&
+           std::none_of(connected.begin(), connected.end(), is_cut_off) && promote(status, info, change);
+  };
+  for (const MemberInfo& first : connected) {
+    MembershipChange change{now, ""};
+    if (!promote_if_safe(first, change)) continue;
+    if (now.voters.size() > 1) return change;
+    const std::string what = change.what;
+    for (const MemberInfo& second : connected)
+      if (promote_if_safe(second, change)) return MembershipChange{change.next, what + ", and " + change.what};
+  }
+  return std::nullopt;
+}
+
 // A member that is connected gives itself another address or another share of the keys. False: nothing is to be changed.
 bool describe(const MemberInfo& info, List& members, MembershipChange& change) {
   const auto known = std::find_if(members.begin(), members.end(),
@@ -124,7 +155,8 @@ bool may_change(const raft::Status& status) {
          status.configuration_committed;
 }
 
-std::optional<MembershipChange> plan_change(const raft::Status& status, const std::vector<MemberInfo>& connected) {
+std::optional<MembershipChange> plan_change(const raft::Status& status, const std::vector<MemberInfo>& connected,
+                                            const Standings& standings) {
   if (!may_change(status)) return std::nullopt;
   for (const MemberInfo& info : connected) {
     MembershipChange change{status.configuration, ""};
@@ -133,7 +165,7 @@ std::optional<MembershipChange> plan_change(const raft::Status& status, const st
       return change;
     }
     if (describe(info, change.next.voters, change) || describe(info, change.next.learners, change)) return change;
-    if (promote(status, info, change)) return change;
+    if (!must_wait(status.configuration, standings, info.member.id) && promote(status, info, change)) return change;
     // A voter whose own configuration says that it shall not vote.
     if (!info.stays_learner || !status.configuration.is_voter(info.member)) continue;
     demote(info.member.id, change);
@@ -143,7 +175,7 @@ std::optional<MembershipChange> plan_change(const raft::Status& status, const st
     };
     if (keeps_quorum(change, info.member.id, here)) return change;
   }
-  return std::nullopt;
+  return promote_waiting(status, connected, standings);
 }
 
 base::Result<std::optional<MembershipChange>> plan_order(const raft::Status& status, const MemberOrder& order,
@@ -167,7 +199,7 @@ base::Result<std::optional<MembershipChange>> plan_order(const raft::Status& sta
       if (!learns)
         return base::make_error(Code::kNotFound,
                                 who + " is no member; hql_members lists them, hql_member_add() adds one");
-      if (!learner->stays_learner) return Planned();  // it has to catch up
+      if (!learner->stays_learner) return promote(status, MemberInfo(*learner), change) ? Planned(change) : Planned();
       learner->stays_learner = false;
       change.what = who + " may become a voter";
       return Planned(std::move(change));

@@ -1,5 +1,7 @@
 // Membership: how the leader changes the configuration of the cluster. Pure; loop lane.
 // - A connected node that is let in learns first, and votes when it has caught up, in the place of the older incarnation of its id (R10).
+// - A node that came by a token votes only when that endangers nothing: its trial is over, it reaches the other voters, and it would not be
+//   the second of two voters. Until then it mirrors an only voter (raft/mirror.cc).
 // - A member that has moved gets its new address.
 // - What the operator orders.
 #pragma once
@@ -11,6 +13,7 @@
 
 #include "base/ids.h"
 #include "node/cluster/member_order.h"
+#include "node/cluster/standing.h"
 #include "raft/core.h"
 
 namespace node {
@@ -25,7 +28,8 @@ bool may_change(const raft::Status& status);
 
 // `connected`: members and nodes that may enter, which are connected now and follow this cluster, with the addresses that they give themselves. A
 // connection belongs to one incarnation, so an older one of the same id is not connected to this leader. Nothing: no change is due or possible.
-std::optional<MembershipChange> plan_change(const raft::Status& status, const std::vector<raft::MemberInfo>& connected);
+std::optional<MembershipChange> plan_change(const raft::Status& status, const std::vector<raft::MemberInfo>& connected,
+                                            const Standings& standings = {});
 
 // Nothing: it is so already, or waits for the node to connect (kAdd). kMisuse, kNotFound: why it cannot be; a change after which the connected
 // voters are no majority is refused.

@@ -64,10 +64,13 @@ Status Peers::admit(const base::PeerInfo& peer, const Hello& hello) {
 void Peers::add(Member member, const Hello& hello) {
   peers_[member.id] = {member, hello, hello.format, site_.now()};  // it understands at least what it uses
   site_.events.add("peer", site_.node_name(member.id) + " connected");
+  standings_.erase(member.id);
+  announce_standing();
 }
 
 Peer Peers::remove(NodeId id) {
   auto removed = peers_.extract(id);
+  if (removed) standings_.erase(id);
   return removed ? std::move(removed.mapped()) : Peer{};
 }
 
@@ -118,9 +121,10 @@ void Peers::announce() {
   for (auto& [id, peer] : peers_) {
     if (peer.told) continue;
     const base::Format format = std::max(format_of(site_.self), peer.hello.format);
-    peer.told = transport_->send(id, base::Channel::kControl,
-                                 lease_times_ ? make_announcement(format, Level::kNewest, source_, *lease_times_)
-                                              : make_announcement(format, Level::kNewest, source_));
+    peer.told = transport_->send(
+        id, base::Channel::kControl,
+        lease_times_ ? make_announcement(format, Level::kNewest, source_, *lease_times_, standings_[site_.self.id])
+                     : make_announcement(format, Level::kNewest, source_));
   }
 }
 
@@ -134,6 +138,28 @@ void Peers::announce_lease_times(LeaseTimes times) {
   if (std::exchange(lease_times_, times) == times) return;
   for (auto& [id, peer] : peers_) peer.told = false;
   announce();
+}
+
+void Peers::announce_standing() {
+  if (transport_ == nullptr) return;
+  const raft::Status raft = driver_.has_core() ? driver_.core().status() : raft::Status();
+  const bool may_wait = site_.parts.by_token && !raft.configuration.is_voter(site_.self);
+  Standing own{
+      site_.parts.by_token, may_wait && site_.parts.is_on_trial && site_.parts.is_on_trial(), raft.mirrored, {}};
+  for (const auto& [id, peer] : peers_) own.connected.insert(id);
+  if (std::exchange(standings_[site_.self.id], own) == own) return;
+  for (auto& [id, peer] : peers_) peer.told = false;
+  announce();
+}
+
+void Peers::heard_standing(NodeId id, std::optional<Standing> standing) {
+  if (standing) standings_[id] = std::move(*standing);
+}
+
+bool Peers::awaits_standing(const Peer& peer) const {
+  constexpr base::Micros kAnnouncedWithin = 2 * base::kSecond;
+  const bool is_earlier_release = peer.level != Level::kBase && peer.level < Level::kSettings;
+  return !standings_.contains(peer.member.id) && !is_earlier_release && site_.now() - peer.since < kAnnouncedWithin;
 }
 
 void Peers::reject(NodeId id, const std::string& why) {

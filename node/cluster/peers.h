@@ -83,6 +83,13 @@ class Peers {
   void announce_source(base::NodeId source);
   // The same for these times (node/read/lease_time.h).
   void announce_lease_times(LeaseTimes times);
+  // Announces this node's standing, if it has changed.
+  void announce_standing();
+  void heard_standing(base::NodeId id, std::optional<Standing> standing);
+  // Of this node, and of the connected nodes that have announced one.
+  [[nodiscard]] const Standings& standings() const { return standings_; }
+  // It has just connected, and may still announce a standing.
+  [[nodiscard]] bool awaits_standing(const Peer& peer) const;
   void disconnect(base::NodeId id) { transport_->disconnect(id); }
   // Disconnects a node whose frame this node cannot read, with a warning and an event.
   void reject(base::NodeId id, const std::string& why);
@@ -104,6 +111,7 @@ class Peers {
   std::vector<base::PeerAddress> wanted_;
   base::NodeId source_;
   std::optional<LeaseTimes> lease_times_;
+  Standings standings_;
   Lives lives_;
   std::string last_rejection_;
 };

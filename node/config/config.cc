@@ -27,30 +27,6 @@ using Table = ConfigText;
 using config_value::number;
 using config_value::port_of;
 
-const ConfigKey* find_key(const std::string& name) {
-  for (const ConfigKey& key : config_keys())
-    if (name == key.name) return &key;
-  return nullptr;
-}
-
-base::Error unknown_key(const std::string& source, const std::string& name) {
-  const ConfigKey* best = nullptr;
-  std::size_t best_distance = 4;  // more typing errors than three are another word
-  for (const ConfigKey& key : config_keys()) {
-    const std::string known = key.name;
-    const bool is_swap = std::is_permutation(name.begin(), name.end(), known.begin(), known.end());
-    const std::size_t d = is_swap ? 1 : config_value::edit_distance(name, known);
-    if (d < best_distance) {
-      best = &key;
-      best_distance = d;
-    }
-  }
-  std::string message = source + ": unknown key \"" + name + "\"";
-  message += best != nullptr ? std::string("; did you mean \"") + best->name + "\"?"
-                             : "; `hiqlite generate-config` prints all keys";
-  return base::make_error(Code::kConfig, message);
-}
-
 base::Error key_error(const Config& config, const Table& table, const std::string& key, const std::string& why) {
   const std::string place = config.overridden.contains(key) ? config.source : place_of(key, table, config.source);
   return base::make_error(Code::kConfig, place + ": " + key + ": " + why);
@@ -153,7 +129,8 @@ void take_aws_variables(const Environment& environment, Config& config) {
       return;
     }
   };
-  if (config.s3_bucket.empty()) return;
+  if (config.s3_bucket.empty() || config.is_saved("s3_bucket"))
+    return;  // that of the cluster is the same place for all nodes
   // With s3_key, the variables may be those of the host application, for another server.
   if (config.s3_key.empty()) take("s3_region", config.s3_region, {"AWS_REGION", "AWS_DEFAULT_REGION"});
   take("s3_url", config.s3_url, {"AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"});
@@ -220,13 +197,14 @@ Status take_saved_keys(const FoundValues& found, Config& config) {
   if (found.saved.empty()) return {};
   HQL_ASSIGN(table, read_config_text(found.saved, found.saved_origin, [](const Context&) { return base::ok(); }));
   for (const ConfigEntry& entry : table) {
-    const ConfigKey* const key = find_key(entry.name);
+    const ConfigKey* const key = find_config_key(entry.name);
     if (key == nullptr) continue;
     const bool may_be_empty = key->holds_secret() || std::string_view(key->type) == "list";
     if (may_be_empty ? !key->get(config).empty() : config.given(entry.name)) continue;
 
     HQL_TRY(key->set({found.saved_origin, entry.name}, entry.value, config));
     config.secret_origins[entry.name] = found.saved_origin;
+    config.saved.insert(entry.name);
     config.overridden.erase(entry.name);  // by an empty variable
   }
   return {};
@@ -241,7 +219,7 @@ Status take_secrets_dir(const SecretSource& source, Config& config) {
     HQL_ASSIGN(previous, source(config, name + "_previous"));
     for (const auto& [key, secret] :
          {std::pair(name, *current), std::pair(name + "_previous", previous.value_or(FoundSecret()))}) {
-      HQL_TRY(find_key(key)->set({secret.origin, key}, Raw(secret.text), config));
+      HQL_TRY(find_config_key(key)->set({secret.origin, key}, Raw(secret.text), config));
       config.overridden.erase(key);
       if (!secret.origin.empty()) config.secret_origins[key] = secret.origin;
     }
@@ -266,6 +244,24 @@ void complete_timeouts(Config& config) {
 
 }  // namespace
 
+base::Error unknown_key(const std::string& source, const std::string& name) {
+  const ConfigKey* best = nullptr;
+  std::size_t best_distance = 4;  // more typing errors than three are another word
+  for (const ConfigKey& key : config_keys()) {
+    const std::string known = key.name;
+    const bool is_swap = std::is_permutation(name.begin(), name.end(), known.begin(), known.end());
+    const std::size_t d = is_swap ? 1 : config_value::edit_distance(name, known);
+    if (d < best_distance) {
+      best = &key;
+      best_distance = d;
+    }
+  }
+  std::string message = source + ": unknown key \"" + name + "\"";
+  message += best != nullptr ? std::string("; did you mean \"") + best->name + "\"?"
+                             : "; `hiqlite generate-config` prints all keys";
+  return base::make_error(Code::kConfig, message);
+}
+
 base::Micros Config::peer_timeout() const { return std::max(base::kSecond, election_timeout_ms * base::kMillisecond); }
 
 std::string Config::acknowledged_means() const {
@@ -287,7 +283,7 @@ bool Config::lists(base::NodeId id) const {
 Result<Config> parse_config(const std::string& content, const std::string& source, const Environment& environment,
                             const SecretSource& secrets, const FoundValues& found) {
   const auto known = [](const Context& at) {
-    const bool is_known = find_key(at.key) != nullptr || why_unused(at.key) != nullptr;
+    const bool is_known = find_config_key(at.key) != nullptr || why_unused(at.key) != nullptr;
     return is_known ? base::ok() : Status(unknown_key(at.source, at.key));
   };
   HQL_ASSIGN(table, read_config_text(content, source, known));
@@ -301,10 +297,10 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
   };
   for (const ConfigEntry& entry : table) {
     const std::string& name = entry.name;
-    if (find_key(name) == nullptr) continue;  // config_warnings() reports it
+    if (find_config_key(name) == nullptr) continue;  // config_warnings() reports it
     config.written.insert(name);
     const auto variable = read_variable(entry, environment);
-    HQL_TRY(set(*find_key(name), {place_of(entry.line, source), name}, variable ? Raw(*variable) : entry.value));
+    HQL_TRY(set(*find_config_key(name), {place_of(entry.line, source), name}, variable ? Raw(*variable) : entry.value));
     if (variable) config.secret_origins[name] = "environment";
   }
   for (const ConfigKey& key : config_keys()) {
@@ -322,8 +318,12 @@ Result<Config> parse_config(const std::string& content, const std::string& sourc
   if (config.like_hiqlite()) take_hiqlite_defaults(config);
   complete_listen_addresses(config);
   complete_timeouts(config);
-  HQL_TRY(check_whole(config, table));
+  if (!found.awaits_saved) HQL_TRY(check_whole(config, table));
   return config;
+}
+
+Status add_saved_keys(const std::string& saved, const std::string& origin, Config& config) {
+  return take_saved_keys({saved, origin, {}}, config);
 }
 
 std::vector<ConfigRow> describe(const Config& config) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
@@ -49,6 +50,7 @@ struct Config {
   std::string secrets_dir;             // a file for each of these four, named like its variable
   std::string secrets_file;            // TOML with the two secrets; empty: they are elsewhere
   std::string api_users_file;          // JSON, the users of the HTTP API; empty: `secret_api` alone logs in
+  std::string api_users;               // the same JSON itself; the file wins
   std::string log_sync = "immediate";  // or interval_<ms>, 1..60000
   std::uint64_t wal_size = std::uint64_t{64} << 20;  // bytes of a log segment
   // Bytes of its log that a member of a cluster keeps for the others. Who lacks more copies the databases.
@@ -124,7 +126,8 @@ struct Config {
   std::string webhook_db;                   // empty: filename_db
   std::vector<std::string> webhook_tables;  // empty: all
   std::string webhook_secret;
-  int slow_log_ms = 1000;  // 0: no slow log
+  std::string heartbeat_url;  // called while backups are current and all members are healthy
+  int slow_log_ms = 1000;     // 0: no slow log
   bool log_statements = false;
   std::string audit_log;             // file; empty: <data_dir>/audit.log; "stderr"; "none"
   std::string log_level = "warn";    // error | warn | info | debug
@@ -132,16 +135,22 @@ struct Config {
   std::string source;                // file name for messages, or "(defaults)"
   std::set<std::string> written;     // keys that `source` gave
   std::set<std::string> overridden;  // keys that HQL_<KEY> of the environment gave
+  std::set<std::string> saved;       // keys that FoundValues::saved gave
   // Secrets and saved keys that are neither in `source` nor in HQL_<KEY>: the key, and where it is ("/run/credentials/x/secret_api").
   std::map<std::string, std::string> secret_origins;
   // Reads them again from where they were; blocking, any thread. Empty: no file can change them.
   std::function<base::Result<RotatingSecrets>()> reload_secrets;
+  // This configuration without the saved keys (FoundValues::saved); shared by the copies. Null: it has none.
+  std::shared_ptr<const Config> unsaved;
 
   [[nodiscard]] RotatingSecrets rotating_secrets() const {
     return {secret_raft, secret_raft_previous, secret_api, secret_api_previous};
   }
+  [[nodiscard]] bool has_login() const { return !secret_api.empty() || !api_users_file.empty() || !api_users.empty(); }
   // The key was set, in whatever place.
   [[nodiscard]] bool given(const std::string& key) const { return written.contains(key) || overridden.contains(key); }
+  // The value of the key comes from <data_dir>/server.cluster (server/start/saved_settings.h).
+  [[nodiscard]] bool is_saved(const std::string& key) const { return saved.contains(key); }
   // 0: a write counts when it is on the disk. Else it counts when the operating system has it, and is synced so long after.
   [[nodiscard]] base::Micros sync_interval() const;
   // How long a node waits for a peer in everything but the heartbeat of a leader. It does not shrink with the election timeout.
@@ -175,6 +184,7 @@ struct FoundValues {
   std::string saved;  // JSON with keys that apply unless something else gives them (server/start/saved_settings.h)
   std::string saved_origin;     // its file
   SecretSource in_secrets_dir;  // what it finds wins over everything else
+  bool awaits_saved = false;    // the saved keys are not known yet, so the keys are not checked against each other
 };
 
 // `text` is TOML, or JSON when it begins with '{'. `source` is named in errors: `node1.toml: nodes[2] "3 host:8100": expected ...`.
@@ -182,6 +192,10 @@ struct FoundValues {
 // Errors never quote a secret. One that is written "$NAME" is the value of that variable.
 base::Result<Config> parse_config(const std::string& text, const std::string& source, const Environment& environment,
                                   const SecretSource& secrets = {}, const FoundValues& found = {});
+// kConfig, with the key that may be meant.
+base::Error unknown_key(const std::string& source, const std::string& name);
+// Adds the keys of `saved`, as FoundValues has them, to a configuration that was parsed without them. kConfig.
+base::Status add_saved_keys(const std::string& saved, const std::string& origin, Config& config);
 // Every key with its value as text, secrets as "***"; for hql_config and check-config.
 struct ConfigRow {
   std::string key;

@@ -11,30 +11,12 @@
 namespace node {
 namespace {
 
-// ConfigKey::get() hides these.
-constexpr std::pair<std::string_view, std::string Config::*> kHidden[] = {
-    {"secret_raft", &Config::secret_raft},
-    {"secret_api", &Config::secret_api},
-    {"tls_key_password", &Config::tls_key_password},
-    {"s3_secret", &Config::s3_secret},
-    {"s3_session_token", &Config::s3_session_token},
-    {"webhook_url", &Config::webhook_url},
-    {"webhook_secret", &Config::webhook_secret},
-    {"secret_raft_previous", &Config::secret_raft_previous},
-    {"secret_api_previous", &Config::secret_api_previous}};
-
-std::string value_of(const ConfigKey& key, const Config& config) {
-  for (const auto& [name, member] : kHidden)
-    if (name == key.name) return config.*member;
-  return key.get(config);
-}
-
 bool is_space(char byte) { return byte == ' ' || byte == '\t' || byte == '\r' || byte == '\n'; }
 
 // Empty: there is no doubt.
 std::string doubt_of_text(const ConfigKey& key, const Config& config) {
   const std::string name = key.name;
-  const std::string value = value_of(key, config);
+  const std::string value = revealed_value(key, config);
   const std::string rotation =
       name == "secret_raft" ? ". That changes the secret: see \"Rotate a secret\" in docs/operations/security.md" : "";
   if (std::string_view(key.type) == "secret" ? base::has_placeholder(value) : base::mentions_variable(value)) {

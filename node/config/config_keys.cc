@@ -58,18 +58,6 @@ std::string join_texts(const std::vector<std::string>& texts) {
 }
 std::string hidden(const std::string& secret_text) { return secret_text.empty() ? "" : "***"; }
 
-// A password may stand before the host, and a token anywhere behind it.
-std::string without_secrets(const std::string& url) {
-  if (url.empty()) return url;
-  const std::size_t begin = url.find("//") + 2;
-  const std::size_t end = std::min(url.find_first_of("/?#", begin), url.size());
-  const std::size_t login = url.rfind('@');
-  if (login != std::string::npos && login > end) return url.substr(0, begin) + "***";
-  const std::string host =
-      login == std::string::npos ? url.substr(begin, end - begin) : "***" + url.substr(login, end - login);
-  return url.substr(0, begin) + host + (end < url.size() ? "/***" : "");
-}
-
 template <bool Config::*Member>
 Status set_flag(const Context& at, const Raw& raw, Config& config) {
   return set_bool(at, raw, config.*Member);
@@ -86,6 +74,14 @@ Status set_file(const Context& at, const Raw& raw, Config& config) {
 template <std::string Config::*Member>
 std::string file_of(const Config& config) {
   return config.*Member;
+}
+
+template <std::string Config::*Member>
+Status set_url(const Context& at, const Raw& raw, Config& config) {
+  HQL_TRY(set_text(at, raw, config.*Member));
+  const std::string& url = config.*Member;
+  if (url.empty() || url.starts_with("http://") || url.starts_with("https://")) return {};
+  return at.error("expected an address that begins with http:// or https://");
 }
 
 template <std::string Config::*Member>
@@ -215,6 +211,9 @@ const ConfigKey kKeys[] = {
      "A JSON file with HTTP users, in the format of rqlite's -auth. Reloaded when it changes.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.api_users_file); },
      [](const Config& c) { return c.api_users_file; }},
+    {"api_users", "secret", "The JSON of api_users_file itself, for `hiqlite config set`. The file wins.",
+     [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.api_users); },
+     secret_of<&Config::api_users>},
     {"log_sync", "string",
      "When the Raft log is synced (fsync). \"immediate\": before a write is acknowledged. \"interval_<ms>\", 1..60000: "
      "that much later. \"immediate_async\": the same as \"interval_1\".",
@@ -479,13 +478,7 @@ const ConfigKey kKeys[] = {
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_sse_kms_key_id); },
      [](const Config& c) { return c.s3_sse_kms_key_id; }},
     {"webhook_url", "string", "The leader posts changed rows (change data capture) to this URL.",
-     [](const Context& at, const Raw& raw, Config& c) -> Status {
-       HQL_TRY(set_text(at, raw, c.webhook_url));
-       const std::string& url = c.webhook_url;
-       if (url.empty() || url.starts_with("http://") || url.starts_with("https://")) return {};
-       return at.error("expected an address that begins with http:// or https://");
-     },
-     [](const Config& c) { return without_secrets(c.webhook_url); }, kConfidential},
+     set_url<&Config::webhook_url>, [](const Config& c) { return without_secrets(c.webhook_url); }, kConfidential},
     {"webhook_db", "string", "The database whose changes are posted. Empty: filename_db.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_db); },
      [](const Config& c) { return c.webhook_db; }},
@@ -495,6 +488,9 @@ const ConfigKey kKeys[] = {
     {"webhook_secret", "secret", "Key of the HMAC-SHA256 signature of each post.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_secret); },
      [](const Config& c) { return hidden(c.webhook_secret); }},
+    {"heartbeat_url", "string",
+     "One node calls this URL each minute, while backups are current and all members are healthy.",
+     set_url<&Config::heartbeat_url>, [](const Config& c) { return without_secrets(c.heartbeat_url); }, kConfidential},
     {"slow_log_ms", "integer",
      "A transaction or statement that takes this long goes into hql_slow_log, 1..3600000. If the key is set, it also "
      "goes to standard error. 0: no slow log.",
@@ -524,6 +520,37 @@ const ConfigKey kKeys[] = {
 }  // namespace
 
 std::span<const ConfigKey> config_keys() { return kKeys; }
+
+const ConfigKey* find_config_key(std::string_view name) {
+  for (const ConfigKey& key : kKeys)
+    if (name == key.name) return &key;
+  return nullptr;
+}
+
+std::string revealed_value(const ConfigKey& key, const Config& config) {
+  constexpr std::pair<std::string_view, std::string Config::*> kHidden[] = {
+      {"secret_raft", &Config::secret_raft},    {"secret_raft_previous", &Config::secret_raft_previous},
+      {"secret_api", &Config::secret_api},      {"secret_api_previous", &Config::secret_api_previous},
+      {"api_users", &Config::api_users},        {"tls_key_password", &Config::tls_key_password},
+      {"s3_secret", &Config::s3_secret},        {"s3_session_token", &Config::s3_session_token},
+      {"webhook_url", &Config::webhook_url},    {"webhook_secret", &Config::webhook_secret},
+      {"heartbeat_url", &Config::heartbeat_url}};
+  for (const auto& [name, member] : kHidden)
+    if (name == key.name) return config.*member;
+  return std::string_view(key.name) == "enc_keys" ? join_texts(config.enc_keys) : key.get(config);
+}
+
+// A password may stand before the host, and a token anywhere behind it.
+std::string without_secrets(const std::string& url) {
+  if (url.empty()) return url;
+  const std::size_t begin = url.find("//") + 2;
+  const std::size_t end = std::min(url.find_first_of("/?#", begin), url.size());
+  const std::size_t login = url.rfind('@');
+  if (login != std::string::npos && login > end) return url.substr(0, begin) + "***";
+  const std::string host =
+      login == std::string::npos ? url.substr(begin, end - begin) : "***" + url.substr(login, end - login);
+  return url.substr(0, begin) + host + (end < url.size() ? "/***" : "");
+}
 
 // In other keys the literal text may be in use: as a folder, or as a prefix in a bucket.
 std::string variable_of(const ConfigEntry& entry) {

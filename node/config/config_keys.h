@@ -24,6 +24,12 @@ struct ConfigKey {
 
 // In the order in which they are shown.
 std::span<const ConfigKey> config_keys();
+// Null: there is none.
+const ConfigKey* find_config_key(std::string_view name);
+// As ConfigKey::get, but also of a secret. Only to compare values.
+std::string revealed_value(const ConfigKey& key, const Config& config);
+// For messages: the scheme and the host of a URL.
+std::string without_secrets(const std::string& url);
 // The variable that the entry reads, by the value "$NAME" or "${NAME}". Empty: it reads none.
 std::string variable_of(const ConfigEntry& entry);
 // `nodes` as text.

@@ -39,8 +39,9 @@ const char* why_unused(const std::string& key) {
 void take_hiqlite_defaults(Config& config) {
   if (!config.given("data_dir")) config.data_dir = kHiqliteDataDir;
   if (!config.given("foreign_keys")) config.foreign_keys = true;
-  if (!config.given("backup_cron")) config.backup_cron = kBackupCron;
-  if (!config.given("backup_keep_days_local")) config.backup_keep_days_local = kKeepDaysLocal;
+  const auto is_open = [&config](const char* key) { return !config.given(key) && !config.is_saved(key); };
+  if (is_open("backup_cron")) config.backup_cron = kBackupCron;
+  if (is_open("backup_keep_days_local")) config.backup_keep_days_local = kKeepDaysLocal;
   if (!config.given("health_check_delay_secs")) config.health_check_delay_secs = kHealthCheckDelaySecs;
   if (!config.listens() || config.secret_raft.empty()) return;  // Hiqlite does not start without its secrets
   if (!config.given("listen_addr_raft")) config.listen_addr_raft = kEveryInterface;

@@ -78,7 +78,7 @@ void LogBudget::measured(std::uint64_t free, std::uint64_t log_bytes) {
 }
 
 bool LogBudget::followed() const {
-  return !site_.config.webhook_url.empty() ||
+  return !site_.live_config()->webhook_url.empty() ||
          databases_.ledger().shared()->table().find({cache::kAnswers, cache::kFollowed}) != nullptr;
 }
 
@@ -89,7 +89,7 @@ raft::SnapshotOffer LogBudget::snapshot_offer(const Catalogue& catalogue, std::u
   offer.at = catalogue.at.index;
   offer.to_empty = replay_costs(offer.at, cost + kSnapshotCost, 0) > Index{};
   // Any member may lead next, and then posts what the webhook's server lacks, however old.
-  if (!site_.config.webhook_url.empty()) return offer;
+  if (!site_.live_config()->webhook_url.empty()) return offer;
   const bool streams = followed() || !databases_.ledger().shared()->topics().list().empty();
   cost += kDatabaseCost * catalogue.rows.size();
   offer.to_logs_before = replay_costs(offer.at, cost + kLostLogCost, streams ? kStreamsReach : 0);

@@ -319,7 +319,7 @@ void Upkeep::abandon(const base::Error& why) {
 
 void Upkeep::trim() {
   if (trimming_ || !driver_.has_core() || (site_.now() < trim_at_ && !outgrown())) return;
-  const bool alone = !meta_.get().others && !site_.config.backup_continuous && !budget_.followed();
+  const bool alone = !meta_.get().others && !site_.live_config()->backup_continuous && !budget_.followed();
   if (alone && log_.bytes() <= std::min(4 * site_.config.wal_size, budget_.volume_share())) return;
   const Index floor = alone ? floor_max() : budget_.forgettable(floor_max());
   if (floor <= meta_.get().floor.at.index || PLANTED_BUG("log_is_kept")) return;

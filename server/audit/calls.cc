@@ -9,6 +9,7 @@
 
 #include "base/text/json.h"
 #include "node/cluster/member_order.h"
+#include "node/config/config_keys.h"
 
 namespace audit {
 namespace {
@@ -18,6 +19,7 @@ using rpc::Op;
 // The numbers of Op::kBootstrap.
 constexpr std::uint64_t kForce = 1;
 constexpr std::uint64_t kForceAtFirstStart = 2;
+constexpr std::size_t kParsedMax = std::size_t{1} << 20;  // this may be the loop
 
 std::optional<Entry> entry_of_order(const rpc::Call& call) {
   const auto order = node::decode_member_order(call.request);
@@ -32,7 +34,6 @@ std::optional<Entry> entry_of_order(const rpc::Call& call) {
 
 // Options that a restore does not know may hold anything, so they are left out.
 Entry entry_of_restore(const rpc::Call& call) {
-  constexpr std::size_t kParsedMax = std::size_t{1} << 20;  // this may be the loop
   Entry entry{"restore"};
   const base::Json wish = base::read_json_or_discard(call.text.size() <= kParsedMax ? call.text : "");
   for (const std::string key : {"id", "db", "as", "from", "cluster", "time", "index"}) {
@@ -41,6 +42,16 @@ Entry entry_of_restore(const rpc::Call& call) {
     entry.with(key == "db" ? "database" : key, value.is_string() ? value.get<std::string>() : base::dump_json(value));
   }
   return entry;
+}
+
+// Only the keys that exist: a value may be a secret, also one in the place of a key.
+Entry entry_of_settings(const rpc::Call& call) {
+  const base::Json request = base::read_json_or_discard(call.text.size() <= kParsedMax ? call.text : "");
+  std::string keys;
+  for (const node::ConfigKey& key : node::config_keys())
+    if (request.contains("set") && request.at("set").contains(key.name))
+      keys += (keys.empty() ? "" : " ") + std::string(key.name);
+  return Entry{"config_set"}.with("keys", keys);
 }
 
 std::optional<Entry> entry_of_call(const rpc::Call& call) {
@@ -56,6 +67,8 @@ std::optional<Entry> entry_of_call(const rpc::Call& call) {
       return entry_of_restore(call);
     case Op::kDeleteBackup:
       return Entry{"backup_delete"}.with("id", call.text);
+    case Op::kChangeSettings:
+      return entry_of_settings(call);
     case Op::kCancel:
       return Entry{"cancel"}.with("id", call.text);
     default:

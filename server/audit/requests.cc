@@ -25,13 +25,15 @@ constexpr base::Micros kLoginPeriod = 600 * base::kSecond;
 constexpr std::size_t kLoginsMax = 10'000;  // that are remembered
 
 // exec/sandbox/confine.cc refuses these functions in all SQL that comes over HTTP.
-constexpr std::array<std::pair<std::string_view, const char*>, 10> kAuditedFunctions = {{
+constexpr std::array<std::pair<std::string_view, const char*>, 12> kAuditedFunctions = {{
     {"hql_drop_database", "drop"},
     {"hql_restore", "restore"},
     {"hql_export", kExport},
     {"hql_import", kImport},
     {"hql_cancel", kCancel},
     {"hql_backup_delete", "backup_delete"},
+    {"hql_config_set", "config_set"},
+    {"hql_config_unset", "config_set"},
     {"hql_member_add", "member_add"},
     {"hql_member_remove", kRemove},
     {"hql_member_promote", "member_promote"},

@@ -1,6 +1,6 @@
 hql_library(backup
   SOURCES
-    alarms.cc cluster_data.cc cron.cc file_copy.cc keys.cc packed.cc settings.cc source.cc target.cc work_folder.cc workers.cc
+    alarms.cc cluster_data.cc cron.cc duty.cc file_copy.cc keys.cc packed.cc settings.cc source.cc target.cc work_folder.cc workers.cc
     full/database_copy.cc full/digest.cc full/maker.cc full/page_file.cc full/upload.cc
     log/clock_marks.cc log/compactor.cc log/coverage.cc log/entries.cc log/own_history.cc log/shipper.cc
     restore/hiqlite_backup.cc restore/hiqlite_source.cc restore/replay.cc restore/restore_plan.cc restore/restorer.cc

@@ -11,6 +11,8 @@ constexpr base::Micros kTellAgain = 60 * base::kSecond;  // the text of an outag
 
 const char* name_of(Cause cause) {
   switch (cause) {
+    case Cause::kSettings:
+      return "settings";
     case Cause::kRestore:
       return "backup_restore";
     case Cause::kVolume:

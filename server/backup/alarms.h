@@ -13,6 +13,7 @@ namespace backup {
 
 // The gravest first.
 enum class Cause : std::uint8_t {
+  kSettings,
   kRestore,
   kVolume,
   kShipping,

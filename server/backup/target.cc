@@ -5,11 +5,13 @@
 
 #include <algorithm>
 
+#include "base/file_names.h"
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
 #include "server/backup/answer.h"
 #include "server/backup/cluster_data.h"
+#include "server/backup/duty.h"
 #include "server/backup/full/upload.h"
 #include "server/backup/log/own_history.h"
 #include "server/backup/moment.h"
@@ -36,9 +38,10 @@ constexpr Micros kRetryMin = 2 * kSecond;         // after a failed backup; it d
 constexpr Micros kRetryMax = 600 * kSecond;
 constexpr Micros kBackupAgeMax = 8 * kDay;  // a restore applies the log of so many days at most
 constexpr int kTailPauseMs = 100;
+constexpr Micros kChosenFor = 3 * kSecond;  // by then the vitals of the others show a change of the cluster's settings
+constexpr char kStoreMarker[] = "hiqlite-store-id";
 
 Micros wall_clock() { return base::posix_env().wall_clock(); }
-bool is_leader(const node::NodeStatus& status) { return status.role == "leader"; }
 bool has_gap(const Survey& survey) { return survey.restorable && survey.restorable->index < survey.last_known; }
 
 // 0: there is no backup.
@@ -67,14 +70,56 @@ Target::Target(node::Node& node, TargetParams params)
 void Target::start() {
   if (started_.exchange(true)) return;
   survey_lane_.post([this] { survey_round(); });
-  if (node_.config().backup_continuous) ship_lane_.post([this] { ship_round(); });
+  if (params_.config.backup_continuous) ship_lane_.post([this] { ship_round(); });
 }
 
 void Target::stop() {
+  if (has_ended_.exchange(true)) return;  // its successor may use the work folder
   ship_lane_.stop();
   upload_lane_.stop();
   survey_lane_.stop();
   remove_leftovers(base::posix_env(), params_.folder);
+}
+
+// --- who writes ----------------------------------------------------------------------------------------------------------------
+
+bool Target::is_writer(const node::NodeStatus& status) const {
+  return !params_.held && (status.role == "leader" || writes_as_follower_);
+}
+
+// Of two nodes that create the marker at once, one wins, and the next round shows that to both. Empty: the store fails, which its survey reports.
+std::string Target::find_duty(const node::NodeStatus& status) {
+  constexpr std::size_t kMarkerSize = 16;
+  if (!params_.duty.empty() || status.members.size() <= 1) return params_.duty;
+  Store& store = catalog_.store();
+  const auto marker = store.read(kStoreMarker, 0, kMarkerSize);
+  if (marker && base::is_hex16(base::text_of(*marker))) return "folder " + std::string(base::text_of(*marker));
+  if (!marker && marker.error().code != Code::kNotFound) return "";
+  if (const auto folder = WorkFolder::inside(params_.folder))
+    static_cast<void>(put_text(store, kStoreMarker, base::hex16(base::posix_env().random()) + "\n", (*folder)->path()));
+  return "";
+}
+
+void Target::choose_writer(const node::NodeStatus& status) {
+  const std::string duty = find_duty(status);
+  const auto is_chosen = duty.empty() ? std::optional(false) : has_duty(duty, status, node_.peer_vitals());
+  if (is_chosen == false) chosen_at_ = 0;
+  if (is_chosen == true && chosen_at_ == 0) chosen_at_ = now();
+  const bool writes = chosen_at_ != 0 && now() >= chosen_at_ + kChosenFor;
+  if (!writes_as_follower_.exchange(writes) && writes && status.role != "leader") survey_wanted_ = true;
+  const base::MutexLock lock(mutex_);
+  report_.duty = duty;
+}
+
+// A copy of a folder has its marker too, so the other writer may write to another place.
+void Target::watch_other_writer(const Survey& survey, const node::NodeStatus& status) {
+  const bool needs_nothing = !params_.config.backup_continuous || is_writer(status) || !is_worth_a_backup(node_);
+  const base::MutexLock lock(mutex_);
+  if (needs_nothing || awaited_since_ == 0 || (survey.restorable && survey.restorable->index >= awaited_)) {
+    awaited_ = status.commit_index;
+    awaited_since_ = survey.began;
+  }
+  report_.is_behind = survey.began - awaited_since_ > kBehindAfter;
 }
 
 // --- the log -------------------------------------------------------------------------------------------------------------------
@@ -84,7 +129,8 @@ void Target::ship_round() {
   const Micros began = now();
   const node::NodeStatus status = node_.status();
   shipper_.sample_clock(status);
-  if (is_leader(status) || (shipper_.position() && !status.leader_id)) {
+  choose_writer(status);
+  if (is_writer(status) || (shipper_.position() && !status.leader_id)) {
     const auto shipped = ship();
     if (!shipped && !alarms_.has(Cause::kShipping)) survey_wanted_ = true;
     alarms_.report(Cause::kShipping, shipped ? base::ok() : shipped.error());
@@ -131,7 +177,8 @@ std::future<void> Target::catch_up() {
   std::future<void> attempted = done->get_future();
   const auto attempt = [this, done] {
     const auto shipped = ship();
-    is_ahead_ = !shipped && shipped.error().code == Code::kStopped && !params_.stopping && !is_leader(node_.status());
+    is_ahead_ =
+        !shipped && shipped.error().code == Code::kStopped && !params_.stopping && node_.status().role != "leader";
     alarms_.report(Cause::kShipping, shipped ? base::ok() : shipped.error());
     if (shipped && !has_base()) refresh();
     done->set_value();
@@ -146,7 +193,7 @@ std::future<void> Target::store_tail(bool leads) {
   std::future<void> stored = done->get_future();
   const auto store = [this, leads, done] {
     std::string why = "the store did not answer";
-    bool left = (leads && node_.status().cluster_id != 0) || shipper_.position();
+    bool left = (leads && !params_.held && node_.status().cluster_id != 0) || shipper_.position();
     while (left && !params_.stopped) {
       const auto shipped = ship();
       if (shipped) {
@@ -164,7 +211,7 @@ std::future<void> Target::store_tail(bool leads) {
                      "; the next leader stores it, so keep the data directory until then");
     done->set_value();
   };
-  if (!started_ || !node_.config().backup_continuous || !ship_lane_.post(store)) done->set_value();
+  if (!started_ || !params_.config.backup_continuous || !ship_lane_.post(store)) done->set_value();
   return stored;
 }
 
@@ -185,7 +232,7 @@ void Target::survey_round() {
       object_count_ = inventory->object_count;
       compact(*inventory, status);
     }
-    const bool ships = is_leader(status) && node_.config().backup_continuous;
+    const bool ships = is_writer(status) && params_.config.backup_continuous;
     const bool tidies = alarms_.has(Cause::kRetention) || (ships && now() >= tidied_at_ + kHour);
     if (inventory && tidies && !tidying_.exchange(true)) {
       tidied_at_ = now();
@@ -206,7 +253,7 @@ Result<Inventory> Target::survey() {
   alarms_.report(Cause::kVolume, catalog_.store().check_mounted());
   Inventory listed;
   const Status surveyed = catalog_.with_inventory([&](const Inventory& inventory) -> Status {
-    if (is_leader(status)) {
+    if (is_writer(status)) {
       Source source(node_, params_.stopped);
       Status own = check_own_history(source, catalog_, inventory.of(status.cluster_id));
       if (!own && own.error().code != Code::kStopped) return own;
@@ -214,6 +261,7 @@ Result<Inventory> Target::survey() {
     HQL_ASSIGN(found, survey_of(catalog_, inventory, status.cluster_id));
     found.began = began;
     coverage_.surveyed(found);
+    watch_other_writer(found, status);
     listed = inventory;
     return watch_other_clusters(inventory, status);
   });
@@ -232,7 +280,7 @@ Result<Inventory> Target::survey() {
 void Target::warn_if_unrestored(const node::NodeStatus& status) {
   const auto shared = node_.shared();
   if (predecessor_ == 0 || status.state != "healthy" || status.data_source || restore_term(*shared)) return;
-  if (std::exchange(knows_origin_, true) || node::was_restored(*shared) || !node_.config().backup_restore.empty())
+  if (std::exchange(knows_origin_, true) || node::was_restored(*shared) || !params_.config.backup_restore.empty())
     return;
   const std::string text = catalog_.store().name() +
                            " has backups of another cluster, and this cluster has begun without them. Its own backups "
@@ -246,7 +294,7 @@ void Target::warn_if_unrestored(const node::NodeStatus& status) {
 Status Target::watch_other_clusters(const Inventory& inventory, const node::NodeStatus& status) {
   const std::uint64_t own = status.cluster_id;
   if (inventory.of(own).backups.empty()) predecessor_ = cluster_of_newest_backup(inventory);
-  if (inventory.clusters.size() == inventory.clusters.count(own) || !is_leader(status) || !is_worth_a_backup(node_)) {
+  if (inventory.clusters.size() == inventory.clusters.count(own) || !is_writer(status) || !is_worth_a_backup(node_)) {
     alarms_.clear(Cause::kGuest);
     return {};
   }
@@ -257,7 +305,7 @@ Status Target::watch_other_clusters(const Inventory& inventory, const node::Node
       !inventory.of(own).recorded ||
       std::any_of(lifetimes.begin(), lifetimes.end(), [&](const auto& each) { return each.second.alive > mine.alive; });
   mine.alive = std::max(mine.alive, wall);
-  const node::Config& config = node_.config();
+  const node::Config& config = params_.config;
   // A node that only restores from the store may have no right to write.
   if (answers && (config.backup_continuous || !config.backup_cron.empty() || !inventory.of(own).backups.empty())) {
     HQL_ASSIGN(folder, WorkFolder::inside(params_.folder));
@@ -280,7 +328,7 @@ Status Target::watch_other_clusters(const Inventory& inventory, const node::Node
 }
 
 void Target::compact(const Inventory& inventory, const node::NodeStatus& status) {
-  if (!is_leader(status) || !node_.config().backup_continuous) return alarms_.clear(Cause::kCompaction);
+  if (!is_writer(status) || !params_.config.backup_continuous) return alarms_.clear(Cause::kCompaction);
   const auto joined = compactor_.compact(status.cluster_id, inventory.of(status.cluster_id));
   // A piece that is gone or damaged is for the next survey to judge.
   const bool changed = !joined && (joined.error().code == Code::kNotFound || joined.error().code == Code::kCorrupt);
@@ -307,11 +355,10 @@ void Target::judge() {
     if (paid) owed_since_ = 0;
   }
   if (paid) alarms_.clear(Cause::kBackup);
-  // A follower's folder may be its own, with the log of the times when it led.
-  const bool judges = is_leader(status) && survey;
-  if (is_leader(status) && !survey) return;
+  const bool judges = is_writer(status) && survey;
+  if (is_writer(status) && !survey) return;
   const std::string place = params_.quick->name();
-  if (judges && node_.config().backup_continuous && has_gap(*survey)) {
+  if (judges && params_.config.backup_continuous && has_gap(*survey)) {
     alarms_.raise(Cause::kGap, place + " restores only up to entry " + std::to_string(survey->restorable->index.value) +
                                    ", of " + base::time_text(survey->restorable->time) +
                                    "; a new full backup follows by itself");
@@ -335,21 +382,22 @@ TargetReport Target::report() {
     report.restorable = survey->restorable;
     report.newest_taken = survey->newest_taken;
   }
-  if (!is_leader(status) || complete_at_ == 0) return report;
+  if (!is_writer(status) || complete_at_ == 0) return report;
   const bool complete = is_empty || (report.restorable && report.restorable->index >= status.commit_index);
   report.lag = complete ? 0 : std::max<Micros>(0, wall_clock() - complete_at_);
+  report.is_behind = params_.config.backup_continuous && *report.lag > kBehindAfter;
   return report;
 }
 
 // --- full backups --------------------------------------------------------------------------------------------------------------
 
 bool Target::wants_backup() {
-  const node::Config& config = node_.config();
+  const node::Config& config = params_.config;
   const std::optional<Survey> survey = coverage_.current();
   if (!survey || (!config.backup_continuous && config.backup_cron.empty())) return false;
   const bool old = wall_clock() - survey->newest_taken > kBackupAgeMax && survey->newest_index < survey->last_known;
   const bool log_needs = config.backup_continuous && (!survey->restorable || has_gap(*survey) || old);
-  const bool needed = (log_needs || !survey->defect.empty()) && is_leader(node_.status());
+  const bool needed = (log_needs || !survey->defect.empty()) && is_writer(node_.status());
   const base::MutexLock lock(mutex_);
   return (needed || owed_since_ != 0) && expected_ == 0 && now() >= retry_at_;
 }
@@ -380,7 +428,7 @@ void Target::found_damaged(const std::string& key, const std::string& why) {
 void Target::upload(std::shared_ptr<const PackedBackup> backup, const std::function<void(const Status&)>& done) {
   auto store = [this, backup = std::move(backup), done]() mutable {
     // After this backup, no survey would report a gap in the stored log.
-    if (!params_.stopping && node_.config().backup_continuous) refresh();
+    if (!params_.stopping && params_.config.backup_continuous) refresh();
     const Status stored =
         backup::upload(*backup, *params_.patient, params_.keys, params_.folder, [this](const std::string& what) {
           say(what);

@@ -1,11 +1,11 @@
 // Target: one store of a running node, and all the work for it. Each kind of work has a thread, so that none waits for another, and no
 // target for another target:
 //
-//   hql-ship     the leader stores the log once a second                         shipper.h
-//   hql-survey   lists the store; the leader then compacts the stored log        coverage.h, compactor.h, succession.h
+//   hql-ship     the writer stores the log once a second                         shipper.h
+//   hql-survey   lists the store; the writer then compacts the stored log        coverage.h, compactor.h, succession.h
 //   hql-upload   stores full backups, then removes old ones                      upload.h, retention.h
 //
-// Any thread.
+// The writer of a store is the leader, or a follower if the leader does not have that store (duty.h). Any thread.
 #pragma once
 
 #include <atomic>
@@ -26,7 +26,9 @@ namespace backup {
 
 // Where a target is, and how it is reached.
 struct TargetParams {
-  std::string name;  // "local" or "s3"
+  std::string name;            // "local" or "s3"
+  std::string duty;            // the same on all nodes that have this store; empty: a marker in the store tells it
+  const node::Config& config;  // outlives the target
   Keys keys;
   int keep_days = 0;
   std::string folder;                 // for work files; its parent exists
@@ -34,16 +36,21 @@ struct TargetParams {
   std::unique_ptr<Store> quick;       // for work that is repeated anyway. Its transfers end with `stopped`.
   const std::atomic<bool>& stopping;  // the node begins to stop
   const std::atomic<bool>& stopped;   // the time for the log's tail is over
-  base::Env& env;                     // for large work files
+  const std::atomic<bool>& held;  // the node may lack settings of its cluster, such as the key, so it stores nothing
+  base::Env& env;                 // for large work files
   base::ThreadLane::FailureHandler on_failure;
 };
 
+inline constexpr base::Micros kBehindAfter = 60 * base::kSecond;
+
 struct TargetReport {
   std::optional<Restorable> restorable;  // nothing: no restore works now, or the store was not listed yet
-  std::optional<base::Micros> lag;       // on the leader: the age of the oldest commit that cannot be restored
+  std::optional<base::Micros> lag;       // on the writer: the age of the oldest commit that cannot be restored
   base::Index shipped;                   // on the node that stores the log: up to here; else {}
   base::Micros shipped_at = 0;           // Env::now() when that was all of it
   base::Micros newest_taken = 0;         // of the newest usable backup; 0: none
+  std::string duty;                      // empty: not known yet
+  bool is_behind = false;                // the store has lacked a commit for kBehindAfter
   std::string running;                   // for people
   std::string error;
 };
@@ -90,6 +97,10 @@ class Target {
   void refresh();
 
  private:
+  [[nodiscard]] bool is_writer(const node::NodeStatus& status) const;
+  std::string find_duty(const node::NodeStatus& status);
+  void choose_writer(const node::NodeStatus& status);
+  void watch_other_writer(const Survey& survey, const node::NodeStatus& status);
   void ship_round();
   base::Result<bool> ship();
   void survey_round();
@@ -108,6 +119,8 @@ class Target {
   Coverage coverage_;
   Alarms alarms_;
   std::atomic<bool> started_{false};
+  std::atomic<bool> has_ended_{false};
+  std::atomic<bool> writes_as_follower_{false};
   std::atomic<bool> survey_wanted_{true};
   std::atomic<bool> tidying_{false};
   std::atomic<std::uint64_t> predecessor_{0};  // the cluster of the newest backup before this cluster's first
@@ -115,7 +128,9 @@ class Target {
   std::atomic<bool> missed_backup_{false};     // one has failed or was skipped since the last upload
 
   mutable base::Mutex mutex_;
-  TargetReport report_ GUARDED_BY(mutex_);           // `shipped`, `shipped_at` and `running`
+  TargetReport report_ GUARDED_BY(mutex_);  // `shipped`, `shipped_at`, `duty`, `is_behind` and `running`
+  base::Index awaited_ GUARDED_BY(mutex_);  // from the writer on another node
+  base::Micros awaited_since_ GUARDED_BY(mutex_) = 0;
   base::Micros complete_at_ GUARDED_BY(mutex_) = 0;  // wall clock until which every commit is known to be stored
   int expected_ GUARDED_BY(mutex_) = 0;              // backups
   base::Micros owed_since_ GUARDED_BY(mutex_) = 0;   // wall clock; a backup newer than this is needed; 0: none is
@@ -128,6 +143,7 @@ class Target {
   // ship_lane_
   Source source_;
   Shipper shipper_;
+  base::Micros chosen_at_ = 0;  // since when the duty has been this node's; 0: it is not
   // survey_lane_
   Compactor compactor_;
   base::Micros surveyed_at_ = 0;

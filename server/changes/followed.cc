@@ -63,7 +63,7 @@ void put(node::Node& node, const std::string& key, std::int64_t value, Micros tt
 }  // namespace
 
 bool Followed::any(node::Node& node) {
-  return !webhook_settings(node.config()).url.empty() || entry_of(node, cache::kFollowed) != nullptr;
+  return !webhook_settings(node).url.empty() || entry_of(node, cache::kFollowed) != nullptr;
 }
 
 void Followed::note(node::Node& node, const std::string& database) {
@@ -105,7 +105,7 @@ bool Followed::everywhere(node::Node& node, const std::string& database) {
 
 std::set<std::string> Followed::wanted() const {
   std::set<std::string> out;
-  const WebhookSettings hook = webhook_settings(node_.config());
+  const WebhookSettings hook = webhook_settings(node_);
   const bool any_stream = entry_of(node_, cache::kFollowed) != nullptr;
   for (const auto& [name, kept] : kept_)
     if (kept.asked_until > node_.now() && node_.database_id(name)) out.insert(name);
@@ -123,7 +123,7 @@ std::set<std::string> Followed::wanted() const {
 
 // The position of a webhook whose server still lacks commits of this database; 0: there is none.
 Index Followed::unposted(const std::string& database, const Standby& standby) const {
-  const WebhookSettings hook = webhook_settings(node_.config());
+  const WebhookSettings hook = webhook_settings(node_);
   if (hook.url.empty() || database != hook.database) return {};
   const auto position = webhook_position(node_, hook);
   const auto last = last_transaction(node_, standby.id());

@@ -15,6 +15,7 @@
 #include "base/text/hex.h"
 #include "base/text/json_writer.h"
 #include "cache/answers.h"
+#include "node/config/config_keys.h"
 #include "server/backup/answer.h"
 #include "server/changes/followed.h"
 
@@ -126,8 +127,8 @@ WebhookQueue::Batch WebhookQueue::next(Micros deadline) {
 
 // --- the webhook -----------------------------------------------------------------------------------------------------------------
 
-Webhook::Webhook(node::Node& node, Feeds& feeds)
-    : node_(node), feeds_(feeds), settings_(webhook_settings(node.config())) {}
+Webhook::Webhook(node::Node& node, Feeds& feeds, WebhookSettings settings)
+    : node_(node), feeds_(feeds), settings_(std::move(settings)) {}
 
 void Webhook::start() {
   if (settings_.url.empty()) return;
@@ -265,6 +266,7 @@ Status Webhook::post(const std::string& body) {
   net::HttpRequest request;
   request.method = "POST";
   request.url = settings_.url;
+  request.shown_url = node::without_secrets(settings_.url);
   request.headers = {"Content-Type: application/json", "Expect:"};
   if (!settings_.secret.empty())
     request.headers.push_back("X-Hiqlite-Signature: " + signature_of(settings_.secret, body));
@@ -273,8 +275,8 @@ Status Webhook::post(const std::string& body) {
   request.seconds_max = kAnswerSeconds;
   HQL_ASSIGN(answer, client_.send(request));
   if (answer.status >= 200 && answer.status < 300) return {};
-  return base::make_error(base::Code::kIo, request.url.substr(0, request.url.find('?')) + " answers with status " +
-                                               std::to_string(answer.status) + " instead of 2xx");
+  return base::make_error(
+      base::Code::kIo, request.shown_url + " answers with status " + std::to_string(answer.status) + " instead of 2xx");
 }
 
 bool Webhook::remember(Index position) {

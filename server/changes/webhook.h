@@ -73,11 +73,12 @@ class WebhookQueue final : public Consumer {
 class Webhook {
  public:
   // Both must outlive this object.
-  Webhook(node::Node& node, Feeds& feeds);
+  Webhook(node::Node& node, Feeds& feeds, WebhookSettings settings);
   ~Webhook() { stop(); }
   Webhook(const Webhook&) = delete;
   Webhook& operator=(const Webhook&) = delete;
 
+  [[nodiscard]] const WebhookSettings& settings() const { return settings_; }
   // Does nothing without `webhook_url`.
   void start();
   // Ends a request that is on its way. Idempotent.

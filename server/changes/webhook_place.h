@@ -15,8 +15,10 @@ struct WebhookSettings {
   std::string database;             // whose changes are posted
   std::vector<std::string> tables;  // empty: all
   std::string secret;               // empty: requests are not signed
+  bool is_of_cluster = false;       // `hiqlite config set` has given the URL
+  bool operator==(const WebhookSettings&) const = default;
 };
-WebhookSettings webhook_settings(const node::Config& config);
+WebhookSettings webhook_settings(const node::Node& node);
 
 // The entry of the shared state that has the position of the server; it is beside the answers of requests (cache/answers.h).
 std::string webhook_key(const WebhookSettings& settings);

@@ -6,6 +6,7 @@
 #include "base/os/posix_env.h"
 #include "server/http/auth/origin.h"
 #include "server/http/connection.h"
+#include "server/http/duration.h"
 #include "server/http/reply.h"
 #include "server/http/upload.h"
 
@@ -119,6 +120,20 @@ void Connection::on_head() {
   judge_head();
 }
 
+// Sets refusal_ if the node stays closed. While it only waits for its cluster, it tells its status.
+bool Connection::waits_for_opening(const Routes::Found& found) {
+  constexpr base::Micros kWaitMax = 10 * base::kSecond;
+  const Closure closure = hall_.login.closure();
+  const bool is_pending = closure.kind == Closure::Kind::kPending;
+  const bool asks_status = found.route == nullptr || found.route->access.permission == Permission::kStatus;
+  awaits_opening_ = false;
+  if (closure.kind == Closure::Kind::kOpen || (is_pending && asks_status)) return false;
+  awaits_opening_ =
+      is_pending && now() - since_ < std::min(duration_of(parser_.request(), "timeout", kWaitMax), kWaitMax);
+  if (!awaits_opening_) refusal_ = Refusal{503, closure.why + "; nothing was applied", {{"Retry-After", "1"}}};
+  return awaits_opening_;
+}
+
 void Connection::judge_head() {
   Request& request = parser_.request();
   const Routes::Found found = hall_.routes.find(request.method, request.path);
@@ -127,7 +142,12 @@ void Connection::judge_head() {
   request.address = peer_;
   request.auditor = hall_.routes.auditor.get();
   refusal_.reset();
-  if (found.check != Access::Check::kNone) {
+  is_admitted_ = false;
+  if (found.check != Access::Check::kNone && waits_for_opening(found)) {
+    phase_ = Phase::kLogin;
+    return;
+  }
+  if (found.check != Access::Check::kNone && !refusal_) {
     Login::Verdict verdict = hall_.login.check(request, address_, proof_, now(), on_loop(&Connection::on_login_known));
     if (verdict.kind == Login::Verdict::Kind::kLater) {
       phase_ = Phase::kLogin;
@@ -135,6 +155,7 @@ void Connection::judge_head() {
     }
     audit_login(verdict);
     if (verdict.kind == Login::Verdict::Kind::kRefused) refusal_ = std::move(verdict.refusal);
+    is_admitted_ = !refusal_;
     const bool has_logged_in = !refusal_ && proof_.caller->user().name != kEverybody;
     if (has_logged_in && !count_for(proof_.caller->sharer()))
       return refuse({429,

@@ -326,10 +326,13 @@ bool Connection::probe_client(base::Micros time) {
 void Connection::check_time(base::Micros time) {
   const Limits& limits = hall_.limits;
   const base::Micros waited = time - since_;
+  const bool is_in_request = phase_ == Phase::kAnswering || (phase_ == Phase::kReading && head_seen_);
+  if (is_in_request && is_admitted_ && !hall_.login.still_holds(proof_, time)) return close();
   switch (phase_) {
     case Phase::kClosed:
       return;
     case Phase::kLogin:
+      if (awaits_opening_) return on_login_known();
       if (waited > limits.body_time) close();
       return;
     case Phase::kFarewell:

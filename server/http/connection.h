@@ -62,6 +62,7 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   void take_ahead();
   void on_head();
   void judge_head();
+  bool waits_for_opening(const Routes::Found& found);
   void audit_login(const Login::Verdict& verdict);
   void on_login_known();
   base::Task on_loop(void (Connection::*step)());
@@ -100,8 +101,10 @@ class Connection final : public net::Stream::Owner, public std::enable_shared_fr
   std::string address_;        // client_address()
   std::string peer_;           // "host:port"
   Login::Proof proof_;
-  std::string user_;      // who has logged in with the last request that needed it; "": nobody
-  Held* held_ = nullptr;  // of who has logged in last; null: nobody, or who owns the node
+  bool is_admitted_ = false;     // `proof_` has let the present request in
+  bool awaits_opening_ = false;  // in kLogin: see Closure
+  std::string user_;             // who has logged in with the last request that needed it; "": nobody
+  Held* held_ = nullptr;         // of who has logged in last; null: nobody, or who owns the node
   const Route* route_ = nullptr;
   std::size_t body_max_ = 0;        // of `route_`
   std::optional<Refusal> refusal_;  // of a request without a body: sent when the request is whole

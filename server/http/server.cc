@@ -42,6 +42,7 @@ class Server::Impl {
               sessions_of(options), host),
         listener_(std::move(listener)) {
     hall_.tls = options.tls;
+    if (options.secrets) hall_.login.follow(options.secrets);
   }
 
   base::Status run();
@@ -163,7 +164,8 @@ void Server::Impl::stop(base::Micros deadline) {
 }
 
 base::Result<std::unique_ptr<Server>> Server::listen(const ServerOptions& options) {
-  const bool login = !options.secret.empty() || !options.users_file.empty();
+  const bool login =
+      !options.secret.empty() || !options.users_file.empty() || (options.secrets && options.secrets()->users);
   const auto reach = login ? net::Reach::kAnywhere : net::Reach::kLoopbackOnly;
   HQL_ASSIGN(address, net::parse_address(options.listen, options.key));
   HQL_ASSIGN(listener, net::open_listener(options.listen, options.key, reach));

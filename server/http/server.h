@@ -27,6 +27,7 @@ struct ServerOptions {
   UsersFile::Tell tell = {};             // what happens to that file, for people; on the lane, and in listen()
   std::string session_secrets = {};      // see server/http/auth/sessions.h
   Sessions::Time session_time = {};      // the time of the cluster; empty: of this process
+  Login::SecretsSource secrets = {};     // see Login::follow()
 };
 
 struct Counts;

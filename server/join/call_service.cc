@@ -3,13 +3,17 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <utility>
 #include <variant>
 
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
+#include "cache/state.h"
+#include "net/listener.h"
 #include "node/config/config_keys.h"
 #include "raft/status.h"
+#include "server/backup/answer.h"
 #include "server/join/token.h"
 #include "server/start/saved_settings.h"
 
@@ -22,7 +26,7 @@ using base::Json;
 // Two machines may join at once, through different nodes, and neither is a member yet.
 constexpr char kLastIdCounter[] = "hiqlite:last-node-id";
 constexpr std::int64_t kNodeIdMax = 65535;
-constexpr base::Micros kReserveTime = 3 * base::kSecond;  // within the time of a call
+constexpr base::Micros kAdmitTime = 4 * base::kSecond;  // within the time of a call
 
 // Keys that must be, or usually are, the same on all nodes, and that name no file.
 constexpr const char* kPassedOnKeys[] = {"filename_db",
@@ -48,24 +52,52 @@ std::string text_member(const Json& object, const char* name) {
                                                                                     : "";
 }
 
-std::int64_t highest_node_id(const raft::Configuration& configuration, const node::Config& config) {
-  std::uint64_t highest = 0;
-  for (const base::Member member : configuration.all()) highest = std::max(highest, member.id.value);
-  for (const base::NodeId id : configuration.removed) highest = std::max(highest, id.value);
-  for (const node::NodeAddress& each : config.nodes) highest = std::max(highest, each.id.value);
-  return static_cast<std::int64_t>(highest);
+std::set<std::uint64_t> taken_ids(const raft::Configuration& configuration, const node::Config& config) {
+  std::set<std::uint64_t> ids = {config.node_id.value};
+  for (const base::Member member : configuration.all()) ids.insert(member.id.value);
+  for (const base::NodeId id : configuration.removed) ids.insert(id.value);
+  for (const node::NodeAddress& each : config.nodes) ids.insert(each.id.value);
+  return ids;
 }
 
 base::Status check_secret_value(const std::string& key, const std::string& value) {
   node::Config trial;
-  for (const node::ConfigKey& each : node::config_keys())
-    if (key == each.name && !value.empty()) return each.set({"the request", key}, node::ConfigValue(value), trial);
+  if (!value.empty()) return node::find_config_key(key)->set({"the request", key}, node::ConfigValue(value), trial);
   return base::make_error(Code::kArgument, "the request has no secret");
 }
 
 audit::Entry entry_of_call(std::uint64_t token, const std::string& remote) {
   if (token == 0) return {"secret_rotate", {"secret_raft", remote}};
   return audit::Entry{"token_use", {"", remote}}.with("token", token_id_text(static_cast<std::uint32_t>(token)));
+}
+
+// The member whose place a machine at this address takes; null: none. A machine that has found out its address does not know the member's host
+// name or port. So its host is enough, unless several members share that.
+const node::MemberStatus* member_at(const node::NodeStatus& status, const std::string& raft_addr, bool is_found_out) {
+  const auto own = net::parse_address(raft_addr, "");
+  std::set<base::NodeId> on_host;
+  const node::MemberStatus* found = nullptr;
+  for (const node::MemberStatus& member : status.members) {
+    if (member.raft_addr == raft_addr) return &member;
+    const auto address = net::parse_address(member.raft_addr, "");
+    if (!is_found_out || !own || !address || !net::resolves_to(*address, own->host)) continue;
+    on_host.insert(member.id);
+    found = &member;
+  }
+  return on_host.size() == 1 && !found->reachable ? found : nullptr;
+}
+
+base::Status check_is_down(const node::NodeStatus& status, base::NodeId id) {
+  for (const node::MemberStatus& member : status.members)
+    if (member.id == id && member.reachable)
+      return base::make_error(Code::kBusy, "this machine would replace node " + std::to_string(id.value) + " at " +
+                                               member.raft_addr + ", which still runs");
+  return {};
+}
+
+base::Error refuse_token(std::uint32_t id, const std::string& why) {
+  return base::make_error(
+      Code::kRefused, "the token " + token_id_text(id) + " " + why + "; run `hiqlite token` on a member for a new one");
 }
 
 }  // namespace
@@ -78,93 +110,109 @@ base::Result<Json> read_call_reply(base::ByteView reply) {
   return json;
 }
 
-void CallService::take(const net::IncomingCall& call, std::function<void(base::Bytes)> answer) {
-  const Done done = [this, answer = std::move(answer)](const base::Result<Json>& result) {
-    const Json reply =
-        result ? *result : Json{{result.error().code == Code::kBusy ? "later" : "refused", result.error().message}};
-    loop_.post([answer, text = base::dump_json(reply)] { answer(base::copy_of(base::view_of(text))); });
-  };
-  maintenance_.post([this, call, done] {
-    const Json request = base::read_json_or_discard(base::text_of(call.request));
-    if (call.token != 0) return admit(call, request, done);
-    const auto changed = change_secret(request);
-    audit::Entry entry = entry_of_call(0, call.remote);
-    entry.with("key", text_member(request, "key")).with("step", text_member(request, "step"));
-    if (!changed || text_member(request, "step") != "check")
-      audit_.record(changed ? entry : entry.failed(changed.error().code));
-    done(changed);
-  });
-}
-
-void CallService::note_wrong_call(std::uint64_t token, const std::string& remote) {
+audit::Entry entry_of_wrong_call(std::uint64_t token, const std::string& remote) {
   audit::Entry entry = entry_of_call(token, remote);
   entry.actor.user.clear();
-  audit_.record(entry.failed(Code::kAuth));
+  return entry.failed(Code::kAuth);
 }
 
-// {}: the machine is a further node.
-base::Result<base::NodeId> CallService::id_to_replace(std::uint64_t token, const std::string& raft_addr) const {
-  const node::Config& config = node_.config();
-  const auto id = static_cast<std::uint32_t>(token);
-  const auto record = read_token_record(config.data_dir, id);
-  const std::string name = "the token " + token_id_text(id);
-  const std::string fix = "; run `hiqlite token` on a member for a new one";
-  if (!record && record.error().code != Code::kNotFound) return record.error();
-  if (!record) return base::make_error(Code::kRefused, name + " was revoked, or has expired" + fix);
+base::Bytes CallService::answer(const net::IncomingCall& call, base::Micros came) {
+  const Json request = base::read_json_or_discard(base::text_of(call.request));
+  const bool joins = call.token != 0;
+  const auto reply =
+      joins ? admit(static_cast<std::uint32_t>(call.token), request, came + kAdmitTime) : change_secret(request);
+  const bool may_pass = !reply && joins && reply.error().code != Code::kRefused &&
+                        reply.error().code != Code::kConfig && reply.error().code != Code::kArgument;
+  audit::Entry entry = entry_of_call(call.token, call.remote);
+  entry.with("key", text_member(request, "key")).with("step", text_member(request, "step"));
+  if (joins && reply) {
+    const std::string id = base::dump_json(reply->at("settings").at("node_id"));
+    entry.with("member", id);
+    node_.note("member", "a token admits node " + id + ", from " + call.remote);
+  }
+  if (reply ? text_member(request, "step") != "check" : !may_pass)
+    audit_.record(reply ? entry : entry.failed(reply.error().code));
+  return base::copy_of(
+      base::view_of(base::dump_json(reply ? *reply : Json{{may_pass ? "later" : "refused", reply.error().message}})));
+}
+
+base::Result<TokenRecord> CallService::live_token(std::uint32_t id, base::Micros deadline) {
+  if (const std::string state = node_.status().state; state != "healthy")
+    return base::make_error(Code::kBusy, "its state is " + state);
+  HQL_TRY(tokens_.sync(deadline));
+  const auto record = tokens_.find(id);
+  if (!record || record->is_revoked) return refuse_token(id, "was revoked, or has expired");
   if (record->expires <= base::posix_env().wall_clock())
-    return base::make_error(Code::kRefused, name + " has expired at " + base::time_text(record->expires) + fix);
-  HQL_TRY(check_may_issue(config));
-  const node::NodeStatus status = node_.status();
-  if (status.state != "healthy") return base::make_error(Code::kBusy, "its state is " + status.state);
-  base::NodeId replaced = record->replaces;
-  for (const node::MemberStatus& member : status.members)
-    if (!replaced && member.raft_addr == raft_addr) replaced = member.id;
-  const auto is_replaced = [replaced](const node::MemberStatus& member) { return member.id == replaced; };
-  if (replaced && std::none_of(status.members.begin(), status.members.end(), is_replaced))
-    return base::make_error(Code::kRefused, name + " replaces a node that is no member any more" + fix);
-  for (const node::MemberStatus& member : status.members)
-    if (is_replaced(member) && member.reachable)
-      return base::make_error(Code::kBusy, "this machine would replace node " + std::to_string(member.id.value) +
-                                               " at " + member.raft_addr + ", which still runs");
-  return replaced;
+    return refuse_token(id, "has expired at " + base::time_text(record->expires));
+  return *record;
 }
 
-void CallService::admit(const net::IncomingCall& call, const Json& request, const Done& done) {
-  const std::string raft_addr = text_member(request, "raft_addr");
-  if (const auto valid = node::valid_address("raft_addr", raft_addr); !valid) return done(valid.error());
-  const auto replaced = id_to_replace(call.token, raft_addr);
-  const Json reply = {{"settings", settings_for_new_node()},
-                      {"not_passed_on", keys_not_passed_on(node_.config())},
-                      {"replaces", replaced && *replaced}};
-  const GotId give = [this, reply, call, done](const base::Result<base::NodeId>& id) {
-    audit::Entry entry = entry_of_call(call.token, call.remote);
-    if (!id && id.error().code != Code::kBusy) audit_.record(entry.failed(id.error().code));
-    if (!id) return done(id.error());
-    audit_.record(entry.with("member", std::to_string(id->value)));
-    node_.note("member", "a token admits node " + std::to_string(id->value) + ", from " + call.remote);
-    Json complete = reply;
-    complete["settings"]["node_id"] = id->value;
-    done(complete);
+// A token replaces one incarnation, by one machine.
+base::Result<const node::MemberStatus*> CallService::lost_member(const TokenRecord& record,
+                                                                 const node::NodeStatus& status,
+                                                                 const std::string& raft_addr, base::Micros deadline) {
+  const std::string name = "node " + std::to_string(record.replaces.value);
+  const auto used = [&](const std::string& address) {
+    return refuse_token(record.id, "is used up: the machine at " + address + " replaces " + name);
   };
-  if (!replaced || *replaced) return give(replaced);
-  reserve_id(1, give);
+  if (!record.used_at.empty() && record.used_at != raft_addr) return used(record.used_at);
+  const node::MemberStatus* lost = nullptr;
+  for (const node::MemberStatus& member : status.members) {
+    if (member.id != record.replaces) continue;
+    if (record.lost && member.incarnation != record.lost) return used(member.raft_addr);
+    lost = &member;
+  }
+  if (lost == nullptr) return refuse_token(record.id, "replaces a node that is no member any more");
+  HQL_TRY(check_is_down(status, lost->id));
+  HQL_TRY(tokens_.claim(record.id, raft_addr, lost->incarnation, deadline));
+  const std::string winner = tokens_.find(record.id).value_or(record).used_at;
+  if (winner != raft_addr) return used(winner);
+  return lost;
 }
 
-// The counter only rises, so each of its values goes to one caller.
-void CallService::reserve_id(std::int64_t step, const GotId& done) {
-  const std::int64_t highest = highest_node_id(node_.raft_status().configuration, node_.config());
-  node_.apply(
-      cache::CounterAdd{kLastIdCounter, step}, base::now() + kReserveTime,
-      [this, highest, done](const base::Result<cache::Applied>& applied) {
-        if (!applied || !applied->answer)
-          return done(base::make_error(Code::kBusy, (applied ? applied->answer.error() : applied.error()).message));
-        const auto* const value = std::get_if<std::int64_t>(&*applied->answer);
-        if (value == nullptr || *value < 0 || *value > kNodeIdMax)
-          return done(base::make_error(Code::kRefused, std::string("the counter ") + kLastIdCounter +
-                                                           " is no node id; delete it with hql_counter_del()"));
-        if (*value > highest) return done(base::NodeId(static_cast<std::uint64_t>(*value)));
-        maintenance_.post([this, step = highest + 1 - *value, done] { reserve_id(step, done); });
-      });
+base::Result<Json> CallService::admit(std::uint32_t token, const Json& request, base::Micros deadline) {
+  const std::string raft_addr = text_member(request, "raft_addr");
+  HQL_TRY(node::valid_address("raft_addr", raft_addr));
+  HQL_ASSIGN(record, live_token(token, deadline));
+  HQL_TRY(check_may_issue(node_.config()));
+  const node::NodeStatus status = node_.status();
+  Json reply = {{"settings", settings_for_new_node()}, {"not_passed_on", keys_not_passed_on(*node_.live_config())}};
+  const node::MemberStatus* replaced = member_at(status, raft_addr, request.value("found_out", Json()) == true);
+  if (replaced != nullptr) {
+    HQL_TRY(check_is_down(status, replaced->id));
+    reply["raft_addr"] = replaced->raft_addr;
+  } else if (record.replaces) {
+    HQL_ASSIGN(lost, lost_member(record, status, raft_addr, deadline));
+    replaced = lost;
+  }
+  HQL_ASSIGN(id, replaced != nullptr ? replaced->id : reserve_id(request, deadline));
+  reply["replaces"] = replaced != nullptr;
+  reply["settings"]["node_id"] = id.value;
+  return reply;
+}
+
+// The counter only rises, so each of its values goes to one machine. One whose start has failed asks for the same id again.
+base::Result<base::NodeId> CallService::reserve_id(const Json& request, base::Micros deadline) {
+  const raft::Configuration members = node_.raft_status().configuration;
+  if (const Json earlier = request.value("node_id", Json()); earlier.is_number_unsigned()) {
+    const base::NodeId id(earlier.get<std::uint64_t>());
+    if (id && std::cmp_less_equal(id.value, node_.shared()->counters().get(kLastIdCounter).value_or(0)) &&
+        !taken_ids(members, node_.config()).contains(id.value))
+      return id;
+  }
+  const auto highest = static_cast<std::int64_t>(*taken_ids(members, node_.config()).rbegin());
+  for (std::int64_t step = 1;;) {
+    backup::Answer<cache::Applied> answer;
+    node_.apply(cache::CounterAdd{kLastIdCounter, step}, deadline, answer.slot());
+    HQL_ASSIGN(applied, answer.wait(stopping_));
+    if (!applied.answer) return applied.answer.error();
+    const auto* const value = std::get_if<std::int64_t>(&*applied.answer);
+    if (value == nullptr || *value < 0 || *value > kNodeIdMax)
+      return base::make_error(Code::kRefused, std::string("the counter ") + kLastIdCounter +
+                                                  " is no node id; delete it with hql_counter_del()");
+    if (*value > highest) return base::NodeId(static_cast<std::uint64_t>(*value));
+    step = highest + 1 - *value;
+  }
 }
 
 Json CallService::settings_for_new_node() const {
@@ -191,10 +239,13 @@ base::Result<Json> CallService::change_secret(const Json& request) {
   if ((key != "secret_raft" && key != "secret_api") || (step != "check" && step != "begin" && step != "finish"))
     return base::make_error(Code::kRefused, "it does not know this request; upgrade it");
   HQL_TRY(check_secret_value(key, next));
-  const AcceptedSecret& secret = key == "secret_raft" ? secrets_.raft() : secrets_.api();
+  const auto accepted = [&] { return key == "secret_raft" ? secrets_.raft() : secrets_.api(); };
+  const AcceptedSecret secret = accepted();
   const bool has_next = secret.current() == next;
   if (step == "finish" && has_next && secret.others().empty()) return Json::object();
-  if (!is_saved(config, key))
+  if (settings_.values().contains(key))
+    return base::make_error(Code::kRefused, key + " is a setting of the cluster; run this command on an upgraded node");
+  if (!config.is_saved(key))
     return base::make_error(Code::kRefused, key + " is in its configuration or environment; change it there, with " +
                                                 key + "_previous (docs/operations/security.md)");
   if (!has_next && (step == "finish" || secret.current() != text_member(request, "old")))
@@ -202,13 +253,12 @@ base::Result<Json> CallService::change_secret(const Json& request) {
                                                 "hiqlite secret --rotate " + key.substr(key.find('_') + 1) +
                                                 "` on the member with the lowest id");
   if (step == "check" || (step == "begin" && has_next)) return Json::object();
-  if (step == "finish" && key == "secret_raft") HQL_TRY(remove_token_records(config.data_dir, INT64_MAX));
-  HQL_ASSIGN(saved, read_saved_settings(config.data_dir));
-  saved[key + "_previous"] = step == "begin" ? secret.current() : "";
-  saved[key] = next;
-  HQL_TRY(write_saved_settings(config.data_dir, saved));
+  HQL_TRY(edit_saved_settings(config.data_dir, [&](Json& saved) {
+    saved[key + "_previous"] = step == "begin" ? secret.current() : "";
+    saved[key] = next;
+  }));
   HQL_TRY(secrets_.reload());
-  if (secret.current() == next && secret.others().empty() == (step == "finish")) return Json::object();
+  if (accepted().current() == next && accepted().others().empty() == (step == "finish")) return Json::object();
   return base::make_error(Code::kRefused,
                           "its configuration overrides " + key + " or " + key + "_previous; remove that");
 }

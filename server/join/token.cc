@@ -8,6 +8,7 @@
 #include "base/os/posix_env.h"
 #include "base/text/integer.h"
 #include "base/text/json.h"
+#include "server/cluster/settings.h"
 #include "server/start/saved_settings.h"
 
 namespace server {
@@ -18,7 +19,8 @@ constexpr std::string_view kRecordPrefix = "server.token.";
 constexpr std::size_t kIdDigits = 8;
 constexpr std::size_t kClusterDigits = 16;
 constexpr std::size_t kSecretDigits = 32;
-constexpr std::size_t kTokenSizeMax = 512;
+constexpr std::size_t kAddressesMax = 128;  // all voters and learners
+constexpr char kAddressLetters[] = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789.:-_[],%";
 constexpr std::size_t kRecordSizeMax = 4096;
 
 // Removes `count` hexadecimal digits and `end` from the start of `rest`. Empty: they are not there.
@@ -31,72 +33,108 @@ std::string_view take_digits(std::string_view& rest, std::size_t count, char end
 
 std::string record_name(std::uint32_t id) { return std::string(kRecordPrefix) + token_id_text(id); }
 
+// `text` begins behind the prefix.
+std::optional<JoinToken> token_at(std::string_view text) {
+  const auto id = base::parse_integer<std::uint32_t>(take_digits(text, kIdDigits, '.'), 16);
+  const auto cluster = base::parse_integer<std::uint64_t>(take_digits(text, kClusterDigits, '.'), 16);
+  const std::string_view secret = take_digits(text, kSecretDigits, '@');
+  if (!id || *id == 0 || !cluster || secret.empty()) return std::nullopt;
+  text = text.substr(0, text.find_first_not_of(kAddressLetters));
+  const auto addresses = parse_addresses(text.substr(0, text.find_last_not_of(".,") + 1));  // a sentence may end there
+  if (addresses.empty()) return std::nullopt;
+  return JoinToken{*id, *cluster, std::string(secret), addresses};
+}
+
 }  // namespace
+
+std::vector<net::Address> parse_addresses(std::string_view text) {
+  std::vector<net::Address> addresses;
+  if (text.find_first_not_of(kAddressLetters) != std::string_view::npos) return {};
+  for (std::size_t at = 0; at <= text.size();) {
+    const std::size_t end = std::min(text.find(',', at), text.size());
+    const auto address = net::parse_address(std::string(text.substr(at, end - at)), "");
+    if (!address || address->port == 0 || address->host.find_first_of("[]") != std::string::npos ||
+        addresses.size() == kAddressesMax)
+      return {};
+    addresses.push_back(*address);
+    at = end + 1;
+  }
+  return addresses;
+}
+
+std::string to_string(const std::vector<net::Address>& addresses) {
+  std::string text;
+  for (const net::Address& address : addresses) text += (text.empty() ? "" : ",") + net::to_string(address);
+  return text;
+}
 
 std::string token_id_text(std::uint32_t id) { return base::hex16(id).substr(kIdDigits); }
 
 std::string to_string(const JoinToken& token) {
   return std::string(kTokenPrefix) + token_id_text(token.id) + "." + base::hex16(token.cluster) + "." + token.secret +
-         "@" + net::to_string(token.address);
+         "@" + to_string(token.addresses);
 }
 
 base::Result<JoinToken> parse_token(std::string_view text) {
-  constexpr char kAround[] = " \t\r\n\"'\xEF\xBB\xBF";
-  base::Error wrong = base::make_error(base::Code::kConfig,
-                                       "this is no join token, or only a part of one; `hiqlite token` prints one line, "
-                                       "hql1.ID.CLUSTER.SECRET@HOST:PORT");
-  text.remove_prefix(std::min(text.find_first_not_of(kAround), text.size()));
-  text = text.substr(0, text.find_last_not_of(kAround) + 1);
-  if (!text.starts_with(kTokenPrefix) || text.size() > kTokenSizeMax) return wrong;
-  text.remove_prefix(kTokenPrefix.size());
-  const auto id = base::parse_integer<std::uint32_t>(take_digits(text, kIdDigits, '.'), 16);
-  const auto cluster = base::parse_integer<std::uint64_t>(take_digits(text, kClusterDigits, '.'), 16);
-  const std::string_view secret = take_digits(text, kSecretDigits, '@');
-  const bool is_one_word = std::all_of(text.begin(), text.end(), [](char each) { return each > ' ' && each <= '~'; });
-  const auto address = net::parse_address(std::string(text), "token");
-  if (address && address->host.find_first_of("[]") != std::string::npos) return wrong;
-  if (!id || *id == 0 || !cluster || secret.empty() || !is_one_word || !address || address->port == 0) return wrong;
-  return JoinToken{*id, *cluster, std::string(secret), *address};
+  std::optional<JoinToken> found;
+  for (std::size_t at = text.find(kTokenPrefix); at != std::string_view::npos; at = text.find(kTokenPrefix, at + 1)) {
+    const auto token = token_at(text.substr(at + kTokenPrefix.size()));
+    if (token && found && to_string(*token) != to_string(*found))
+      return base::make_error(base::Code::kConfig, "this has several join tokens; keep only one");
+    if (token) found = token;
+  }
+  if (found) return *found;
+  return base::make_error(base::Code::kConfig,
+                          "this is no join token, or only a part of one; `hiqlite token` prints one line, "
+                          "hql1.ID.CLUSTER.SECRET@HOST:PORT");
+}
+
+base::Json to_json(const TokenRecord& record) {
+  base::Json json = {{"expires", record.is_revoked ? 0 : record.expires}, {"replaces", record.replaces.value}};
+  if (record.is_revoked) json["revoked"] = record.expires;
+  if (record.lost) json["lost"] = record.lost.value;
+  if (!record.used_at.empty()) json["used_at"] = record.used_at;
+  if (!record.secret_id.empty()) json["secret_id"] = record.secret_id;
+  return json;
+}
+
+std::optional<TokenRecord> token_record_of(std::uint32_t id, base::Json json) {
+  if (!json.is_object() || !json["expires"].is_number_integer() || !json["replaces"].is_number_unsigned())
+    return std::nullopt;
+  TokenRecord record{id, json["expires"].get<base::Micros>(), base::NodeId(json["replaces"].get<std::uint64_t>())};
+  record.is_revoked = json["revoked"].is_number_integer();
+  if (record.is_revoked) record.expires = json["revoked"];
+  if (json["lost"].is_number_unsigned()) record.lost = base::Incarnation(json["lost"].get<std::uint64_t>());
+  if (json["used_at"].is_string()) record.used_at = json["used_at"];
+  if (json["secret_id"].is_string()) record.secret_id = json["secret_id"];
+  return record;
 }
 
 base::Status write_token_record(const std::string& data_dir, const TokenRecord& record) {
-  return write_private_file(data_dir, record_name(record.id),
-                            {{"expires", record.expires}, {"replaces", record.replaces.value}});
+  return write_private_file(data_dir, record_name(record.id), to_json(record));
 }
 
-base::Result<TokenRecord> read_token_record(const std::string& data_dir, std::uint32_t id) {
-  const std::string path = data_dir + "/" + record_name(id);
-  HQL_ASSIGN(bytes, base::read_file(base::posix_env(), path, kRecordSizeMax));
-  base::Json json = base::read_json_or_discard(base::text_of(bytes));
-  if (!json.is_object() || !json["expires"].is_number_integer() || !json["replaces"].is_number_unsigned())
-    return base::make_error(base::Code::kCorrupt, path + " is damaged; delete it");
-  return TokenRecord{id, json["expires"].get<base::Micros>(), base::NodeId(json["replaces"].get<std::uint64_t>())};
-}
-
-base::Result<std::vector<TokenRecord>> list_token_records(const std::string& data_dir) {
+base::Result<TokenRecords> read_token_records(const std::string& data_dir) {
   HQL_ASSIGN(names, base::posix_env().list(data_dir));
-  std::vector<TokenRecord> records;
+  TokenRecords records;
   for (const std::string& name : names) {
     if (!name.starts_with(kRecordPrefix)) continue;
     const auto id = base::parse_integer<std::uint32_t>(std::string_view(name).substr(kRecordPrefix.size()), 16);
     if (!id) continue;  // it is being written
-    HQL_ASSIGN(record, read_token_record(data_dir, *id));
-    records.push_back(record);
+    const std::string path = std::string(data_dir).append("/").append(name);
+    const auto bytes = base::read_file(base::posix_env(), path, kRecordSizeMax);
+    if (!bytes && bytes.error().code == base::Code::kNotFound) continue;  // the node has just removed it
+    if (!bytes) return bytes.error();
+    const auto record = token_record_of(*id, base::read_json_or_discard(base::text_of(*bytes)));
+    if (!record) return base::make_error(base::Code::kCorrupt, path + " is damaged; delete it");
+    records[*id] = *record;
   }
-  std::sort(records.begin(), records.end(), [](const auto& a, const auto& b) { return a.expires < b.expires; });
   return records;
 }
 
 base::Status remove_token_record(const std::string& data_dir, std::uint32_t id) {
   HQL_TRY(base::posix_env().remove(data_dir + "/" + record_name(id)));
   return base::posix_env().sync_dir(data_dir);
-}
-
-base::Status remove_token_records(const std::string& data_dir, base::Micros expires_max) {
-  HQL_ASSIGN(records, list_token_records(data_dir));
-  for (const TokenRecord& record : records)
-    if (record.expires <= expires_max) HQL_TRY(remove_token_record(data_dir, record.id));
-  return {};
 }
 
 base::Status check_may_issue(const node::Config& config) {
@@ -120,10 +158,10 @@ std::vector<std::string> keys_not_passed_on(const node::Config& config) {
   std::vector<std::string> keys;
   for (const node::ConfigRow& row : node::describe(config)) {
     const std::string_view key = row.key;
-    const bool counts = (key.starts_with("backup_") && key != "backup_restore") || key.starts_with("s3_") ||
-                        key.starts_with("enc_") || key.starts_with("webhook_") || key == "extensions" ||
+    const bool counts = (is_cluster_key(key) && !key.starts_with("secret_")) || key == "extensions" ||
                         key == "api_users_file" || key == "tls_api_cert";
-    if (counts && row.origin != "default" && row.value != row.default_value) keys.push_back(row.key);
+    if (counts && !config.is_saved(row.key) && row.origin != "default" && row.value != row.default_value)
+      keys.push_back(row.key);
   }
   return keys;
 }

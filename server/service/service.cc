@@ -17,8 +17,9 @@
 #include "server/activity/node_activity.h"
 #include "server/audit/calls.h"
 #include "server/changes/feeds.h"
+#include "server/cluster/steward.h"
 #include "server/service/attached_writers.h"
-#include "server/service/backup/backups.h"
+#include "server/service/backup/live_backups.h"
 #include "server/service/kv_put.h"
 #include "server/service/shared_service.h"
 #include "server/sql/sql_router.h"
@@ -75,7 +76,7 @@ void execute(const Service& service, std::uint64_t asker, rpc::Call call, base::
 }
 
 void compact(const Service& service, std::uint64_t keep, Answered done) {
-  service.backups.log_read([service, keep, done = std::move(done)](const Result<base::Index>& stored) {
+  service.backups.current()->log_read([service, keep, done = std::move(done)](const Result<base::Index>& stored) {
     if (!stored) return done(stored.error());
     service.node.compact(keep, std::min(*stored, service.feeds.log_read()), numbered<base::Index>(done));
   });
@@ -260,7 +261,7 @@ void serve_node(const Service& service, std::uint64_t asker, rpc::Call call, Ans
     case rpc::Op::kRaft:
       return done(text_bytes(raft_json(node.raft_status())));
     case rpc::Op::kConfig:
-      return done(text_bytes(config_json(node.config())));
+      return done(text_bytes(config_json(*node.live_config())));
     case rpc::Op::kEvents:
       return done(text_bytes(events_json(node.events(call.number))));
     case rpc::Op::kAudit:
@@ -299,6 +300,8 @@ void serve(const Service& service, std::uint64_t asker, base::ByteView request, 
       return serve_kv(service.node, std::move(*call), std::move(done));
     case rpc::Handler::kBackups:
       return service.backups.serve(std::move(*call), done);
+    case rpc::Handler::kCluster:
+      return service.steward.serve(std::move(*call), done);
     case rpc::Handler::kWriters:
       return service.writers.serve(asker, std::move(*call), std::move(done));
     case rpc::Handler::kActivity:

@@ -29,8 +29,9 @@ class Warnings;
 namespace server {
 
 class AttachedWriters;
-class Backups;
 class ClusterActivity;
+class LiveBackups;
+class Steward;
 
 // Where clients reach the node over HTTP (server/api_server.h).
 struct ApiAddress {
@@ -46,7 +47,8 @@ struct Service {
   node::Node& node;
   sql::SqlRouter& router;
   AttachedWriters& writers;
-  Backups& backups;
+  LiveBackups& backups;
+  Steward& steward;
   std::function<ApiAddress()> api;  // as it is now
   const std::string& raft_trouble;  // server/start/own_name.h
   const sql::SqlWatch& watch;

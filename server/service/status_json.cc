@@ -12,7 +12,7 @@
 #include "node/key_values.h"
 #include "raft/status.h"
 #include "server/api/admin/warnings.h"
-#include "server/service/backup/backups.h"
+#include "server/service/backup/live_backups.h"
 #include "server/service/service.h"
 #include "server/sql/sql_watch.h"
 
@@ -157,7 +157,7 @@ std::string status_json(const Service& service) {
       {"api_error", api.trouble},
       {"raft_tls", config.raft_tls()},
       {"api_tls", config.api_tls()},
-      {"settings", settings_of(config)},
+      {"settings", settings_of(*service.node.live_config())},
       {"log_sync", config.log_sync},
       {"acknowledged", config.acknowledged_means()},
       {"commit_index", status.commit_index.value},
@@ -175,6 +175,9 @@ std::string status_json(const Service& service) {
       {"missing", Json::array()},
       {"quorum", {{"voters", status.voters}, {"reachable", status.voters_reachable}, {"needed", status.voters_needed}}},
       {"survives", status.survives},
+      {"copies", status.copies},
+      {"missing_links", Json::array()},
+      {"on_trial", Json::array()},
       {"complete", status.complete},
       {"redundant", is_redundant(status)},
       {"alone", status.alone},
@@ -188,11 +191,13 @@ std::string status_json(const Service& service) {
       {"databases", Json::array()},
   };
   for (const auto& transfer : status.sending) json["sending"].push_back(transfer_json(transfer));
-  json["backup"] = base::read_json_or_discard(service.backups.status());
+  json["backup"] = base::read_json_or_discard(service.backups.current()->status());
   if (const auto store = service.node.key_values().status()) json["kv"] = json_of(*store);
   add_unending(json, status.blocked, service.watch);
   for (const auto& member : status.members) json["members"].push_back(row_of(member));
   for (const auto id : status.missing) json["missing"].push_back(id.value);
+  for (const auto& [one, other] : status.missing_links) json["missing_links"].push_back({one.value, other.value});
+  for (const auto id : status.on_trial) json["on_trial"].push_back(id.value);
   for (const auto& database : status.databases) json["databases"].push_back(row_of(database));
   return base::dump_json(json);
 }

@@ -13,6 +13,7 @@
 #include "base/os/descriptors.h"
 #include "base/text/c_locale.h"
 #include "server/start/data_dir_access.h"
+#include "server/start/protection.h"
 
 namespace server {
 namespace {
@@ -60,13 +61,14 @@ base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::N
     char text[128] = "";
     const ssize_t length = ::pread(fd, text, sizeof text - 1, 0);
     std::string owner(text, length > 0 ? static_cast<std::size_t>(length) : 0);
-    while (!owner.empty() && owner.back() == '\n') owner.pop_back();
+    owner = owner.substr(0, owner.find('\n'));
     return base::make_error(base::Code::kOwned,
                             "data_dir \"" + path + "\" is used by " + (owner.empty() ? "another process" : owner) +
                                 "; that process must end first, and another node needs its own data_dir");
   }
-  const std::string owner = "pid " + std::to_string(::getpid()) + ", node " + std::to_string(node.value) + "\n";
-  // The text is only for people: the lock is valid without it, also on a full disk. Write first and truncate
+  const std::string owner = "pid " + std::to_string(::getpid()) + ", node " + std::to_string(node.value) + "\n" +
+                            (own_starter() == Starter::kAutomatic ? kTemporaryHolder : kLastingHolder);
+  // The text is for people, and for a service that wants the node. The lock is valid without it, also on a full disk. Write first and truncate
   // afterwards; truncating first would free the block, and a full disk might not give it back.
   if (::pwrite(fd, owner.data(), owner.size(), 0) != static_cast<ssize_t>(owner.size()) ||
       ::ftruncate(fd, static_cast<off_t>(owner.size())) != 0)

@@ -12,6 +12,10 @@
 
 namespace server {
 
+// The second line of the file: see server/ownership.h. Earlier releases write none.
+inline constexpr char kTemporaryHolder[] = "temporary\n";
+inline constexpr char kLastingHolder[] = "lasting\n";
+
 class DataDirLock {
  public:
   // Creates the directory and its parents if necessary. `data_dir` may be relative.

@@ -180,18 +180,17 @@ base::Result<node::Config> parse_text(const std::string& file, const std::string
     found.in_secrets_dir = [&](const node::Config& known, const std::string& key) {
       return find_in_secrets_dir(place_path("secrets_dir", known.secrets_dir, file, known, warnings), key);
     };
-  HQL_ASSIGN(config, node::parse_config_with(text, source, variables, secrets, found));
+  found.awaits_saved = true;
+  HQL_ASSIGN(placed, node::parse_config_with(text, source, variables, secrets, found));
   std::vector<std::string> unsaid;
-  node::Config placed = config;
   HQL_TRY(place_paths(file, file.empty() ? "" : text, placed, unsaid));
   const auto saved = read_saved_text(placed.data_dir);
   if (!saved && wanted == Secrets::kNeeded) return saved.error();
-  if (saved && !saved->empty()) {
-    found.saved = *saved;
-    found.saved_origin = saved_settings_path(placed.data_dir);
-    HQL_ASSIGN(complete, node::parse_config_with(text, source, variables, secrets, found));
-    config = std::move(complete);
-  }
+  found.saved = saved ? *saved : "";
+  found.saved_origin = saved_settings_path(placed.data_dir);
+  found.awaits_saved = false;
+  HQL_ASSIGN(config, node::parse_config_with(text, source, variables, secrets, found));
+  if (!found.saved.empty()) config.unsaved = std::make_shared<const node::Config>(std::move(placed));
   for (std::string& warning : node::config_warnings(config, text, variables)) warnings.push_back(std::move(warning));
   if (std::string warning = plaintext_warning(config); !warning.empty()) warnings.push_back(std::move(warning));
   HQL_TRY(place_paths(file, file.empty() ? "" : text, config, warnings));

@@ -4,6 +4,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <filesystem>
 #include <system_error>
@@ -17,6 +18,7 @@
 #include "pages/tx.h"
 #include "server/audit/file.h"
 #include "server/backup/store/store.h"
+#include "server/http/auth/users.h"
 #include "server/start/config_line.h"
 #include "server/start/data_dir_access.h"
 
@@ -39,18 +41,44 @@ base::Result<Inputs> read_each_input(const node::Config& config) {
   exec::use_extensions(config.node_id, config.extensions);
   HQL_TRY(exec::check_extensions());
   HQL_ASSIGN(readers, readers_of(config.data_group));
-  HQL_ASSIGN(backups, backup::read_settings(config));
-  if (!config.s3_url.empty()) HQL_TRY(backup::open_s3(base::posix_env(), backup::s3_place(config)));
   std::vector<base::Error> faults = certificates->faults();
+  auto backups = read_backup_settings(config);
+  if (!backups && !has_saved_backup_key(config)) return backups.error();
+  if (!backups) faults.push_back(backups.error());
+  if (!config.api_users.empty()) HQL_TRY(http::parse_users(config.api_users, "api_users"));
   const base::Status folder = config.backup_dir.empty() ? base::ok() : check_writable("backup_dir", config.backup_dir);
   for (const base::Status& each :
        {folder, check_url("s3_url", config.s3_url), check_url("webhook_url", config.webhook_url),
-        check_webhook_db(config), audit::check_path(config)})
+        check_url("heartbeat_url", config.heartbeat_url), check_webhook_db(config), audit::check_path(config)})
     if (!each) faults.push_back(each.error());
-  return Inputs{std::move(certificates), readers, std::move(backups), std::move(faults)};
+  return Inputs{std::move(certificates), readers, backups ? std::move(*backups) : backup::Settings(),
+                std::move(faults)};
 }
 
 }  // namespace
+
+base::Result<backup::Settings> read_backup_settings(const node::Config& config) {
+  HQL_ASSIGN(settings, backup::read_settings(config));
+  if (!config.s3_url.empty()) HQL_TRY(backup::open_s3(base::posix_env(), backup::s3_place(config)));
+  return std::move(settings);
+}
+
+bool is_backup_key(std::string_view key) {
+  return (key.starts_with("backup_") && key != "backup_restore") || key.starts_with("s3_") || key.starts_with("enc_");
+}
+
+bool has_saved_backup_key(const node::Config& config) {
+  return std::any_of(config.saved.begin(), config.saved.end(), is_backup_key);
+}
+
+base::Status check_shared_keys(const node::Config& config) {
+  HQL_TRY(read_backup_settings(config));
+  if (!config.api_users.empty()) HQL_TRY(http::parse_users(config.api_users, "api_users"));
+  HQL_TRY(check_url("s3_url", config.s3_url));
+  HQL_TRY(check_url("webhook_url", config.webhook_url));
+  HQL_TRY(check_url("heartbeat_url", config.heartbeat_url));
+  return check_webhook_db(config);
+}
 
 base::Result<Inputs> read_inputs(const node::Config& config) {
   auto inputs = read_each_input(config);

@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/result.h"
@@ -26,6 +27,14 @@ struct Inputs {
 
 // Writes nothing. It makes `extensions` those of the node in this process. kConfig: the node must not start.
 base::Result<Inputs> read_inputs(const node::Config& config);
+
+// The keys of backups, with a check of those for S3. kConfig.
+base::Result<backup::Settings> read_backup_settings(const node::Config& config);
+bool is_backup_key(std::string_view key);
+// A setting of the cluster must keep no node from starting, however it fits the node's own keys.
+bool has_saved_backup_key(const node::Config& config);
+// For a change of the cluster's settings: what a start would refuse, or warn of on any machine. kConfig.
+base::Status check_shared_keys(const node::Config& config);
 
 // Whether this process can create files in the folder, or the folder itself. kConfig: it is no folder. kPermission. Errors name `key`.
 base::Status check_writable(const std::string& key, const std::string& folder);

@@ -20,6 +20,13 @@ std::string secret_news(const std::string& key, const AcceptedSecret& secret, co
   return key + " was reloaded; the value before is accepted too, " + until;
 }
 
+// Null: the key is empty. A start, and a change of the settings, refuse a wrong text.
+http::SharedUsers users_of(const node::Config& config) {
+  if (config.api_users.empty()) return nullptr;
+  auto users = http::parse_users(config.api_users, "api_users");
+  return std::make_shared<const http::Users>(users ? std::move(*users) : http::Users());
+}
+
 }  // namespace
 
 AcceptedSecret::AcceptedSecret(std::string current, std::string previous)
@@ -42,15 +49,47 @@ std::vector<std::string> AcceptedSecret::others() const {
 }
 
 LiveSecrets::LiveSecrets(node::Config config)
-    : config_(std::move(config)),
+    : reload_(config.reload_secrets),
+      config_(std::move(config)),
       raft_(config_.secret_raft, config_.secret_raft_previous),
-      api_(config_.secret_api, config_.secret_api_previous) {
+      api_(config_.secret_api, config_.secret_api_previous),
+      users_(users_of(config_)) {
+  const base::MutexLock lock(state_mutex_);
   publish();
+}
+
+AcceptedSecret LiveSecrets::raft() const {
+  const base::MutexLock lock(state_mutex_);
+  return raft_;
+}
+
+AcceptedSecret LiveSecrets::api() const {
+  const base::MutexLock lock(state_mutex_);
+  return api_;
+}
+
+void LiveSecrets::follow(const node::Config& live, bool sets_password) {
+  const base::MutexLock lock(state_mutex_);
+  if (sets_password) api_ = AcceptedSecret(live.secret_api, live.secret_api_previous);
+  if (users_ != nullptr || !live.api_users.empty()) {  // a login that has begun does not end
+    users_ = users_of(live);
+    if (users_ == nullptr) users_ = std::make_shared<const http::Users>();
+  }
+  publish();
+  config_ = live;
+  config_.secret_raft = raft_.current();
+  config_.secret_api = api_.current();
+  record_protection(config_);
+}
+
+void LiveSecrets::set_closure(http::Closure closure) {
+  const base::MutexLock lock(state_mutex_);
+  if (std::exchange(closure_, closure) != closure) publish();
 }
 
 void LiveSecrets::publish() {
   auto secrets = std::make_shared<const http::LoginSecrets>(
-      http::LoginSecrets{api_.current(), api_.others(), raft_.current() + api_.current()});
+      http::LoginSecrets{api_.current(), api_.others(), raft_.current() + api_.current(), users_, closure_});
   const base::MutexLock lock(mutex_);
   login_ = std::move(secrets);
 }
@@ -63,11 +102,12 @@ std::shared_ptr<const http::LoginSecrets> LiveSecrets::login() const {
 void LiveSecrets::watch(base::Lane& lane, Hooks hooks) {
   lane_ = &lane;
   hooks_ = std::move(hooks);
-  if (config_.reload_secrets) look_later();
+  if (reload_) look_later();
 }
 
 void LiveSecrets::look_later() {
   lane_->post_at(base::now() + kSecretLookTime, [this] {
+    const base::MutexLock lock(state_mutex_);
     look();
     end_replaced_raft_secret();
     look_later();
@@ -76,7 +116,7 @@ void LiveSecrets::look_later() {
 
 // An editor may be writing the file. So only what two looks have seen counts.
 void LiveSecrets::look() {
-  const auto found = config_.reload_secrets();
+  const auto found = reload_();
   const std::string trouble = found ? "" : found.error().message;
   const auto before = std::exchange(seen_, found ? std::optional(*found) : std::nullopt);
   if (found && before == seen_) take(*found);
@@ -92,8 +132,9 @@ void LiveSecrets::end_replaced_raft_secret() {
 }
 
 base::Status LiveSecrets::reload() {
-  if (!config_.reload_secrets) return {};
-  HQL_ASSIGN(found, config_.reload_secrets());
+  if (!reload_) return {};
+  const base::MutexLock lock(state_mutex_);
+  HQL_ASSIGN(found, reload_());
   take(found);
   return {};
 }

@@ -1,5 +1,5 @@
 // LiveSecrets: the values of secret_raft and secret_api that a running node accepts (docs/operations/security.md, "Rotate a secret").
-// It reloads them from their files. Caller: server/owned_node.cc. After watch() everything happens on the maintenance lane, unless it says otherwise.
+// It reloads them from their files. Caller: server/owned_node.cc. Any thread.
 #pragma once
 
 #include <functional>
@@ -45,10 +45,13 @@ class LiveSecrets {
   };
   explicit LiveSecrets(node::Config config);
 
-  [[nodiscard]] const AcceptedSecret& raft() const { return raft_; }
-  [[nodiscard]] const AcceptedSecret& api() const { return api_; }
-  [[nodiscard]] std::shared_ptr<const http::LoginSecrets> login() const;  // any thread
+  [[nodiscard]] AcceptedSecret raft() const;
+  [[nodiscard]] AcceptedSecret api() const;
+  [[nodiscard]] std::shared_ptr<const http::LoginSecrets> login() const;
 
+  // The settings of the cluster have changed. `sets_password`: they have secret_api, and no local key wins over it.
+  void follow(const node::Config& live, bool sets_password);
+  void set_closure(http::Closure closure);
   // `lane` must end before this object does.
   void watch(base::Lane& lane, Hooks hooks);
   // Takes what the files have now.
@@ -56,20 +59,24 @@ class LiveSecrets {
 
  private:
   void look_later();
-  void look();
-  void take(const node::RotatingSecrets& secrets);
-  void publish();
-  void end_replaced_raft_secret();
+  void look() REQUIRES(state_mutex_);
+  void take(const node::RotatingSecrets& secrets) REQUIRES(state_mutex_);
+  void publish() REQUIRES(state_mutex_);
+  void end_replaced_raft_secret() REQUIRES(state_mutex_);
 
-  node::Config config_;
-  AcceptedSecret raft_;
-  AcceptedSecret api_;
+  const std::function<base::Result<node::RotatingSecrets>()> reload_;
   base::Lane* lane_ = nullptr;
   Hooks hooks_;
-  std::optional<node::RotatingSecrets> seen_;  // at the last look
-  base::Micros raft_changed_at_ = 0;
-  std::string seen_trouble_;
-  std::string told_trouble_;
+  mutable base::Mutex state_mutex_;  // held while files are read
+  node::Config config_ GUARDED_BY(state_mutex_);
+  AcceptedSecret raft_ GUARDED_BY(state_mutex_);
+  AcceptedSecret api_ GUARDED_BY(state_mutex_);
+  http::SharedUsers users_ GUARDED_BY(state_mutex_);
+  http::Closure closure_ GUARDED_BY(state_mutex_);
+  std::optional<node::RotatingSecrets> seen_ GUARDED_BY(state_mutex_);  // at the last look
+  base::Micros raft_changed_at_ GUARDED_BY(state_mutex_) = 0;
+  std::string seen_trouble_ GUARDED_BY(state_mutex_);
+  std::string told_trouble_ GUARDED_BY(state_mutex_);
   mutable base::Mutex mutex_;
   std::shared_ptr<const http::LoginSecrets> login_ GUARDED_BY(mutex_);  // shared with the HTTP server
 };

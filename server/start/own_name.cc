@@ -39,7 +39,7 @@ std::string raft_name_trouble(const node::Config& config) {
 }
 
 std::string api_name_trouble(const node::Config& config) {
-  if (config.secret_api.empty() && config.api_users_file.empty()) return "";  // no other machine is served
+  if (!config.has_login()) return "";  // no other machine is served
   return name_trouble(api_listen_address(config), "listen_addr_api");
 }
 

@@ -43,12 +43,6 @@ struct ProtectionRecord {
   bool operator==(const ProtectionRecord&) const = default;
 };
 
-Starter own_starter() {
-  const char* const value = std::getenv(kStarterVariable);
-  const std::string_view name = value != nullptr ? value : "";
-  return name == "service" ? Starter::kService : name == "automatic" ? Starter::kAutomatic : Starter::kProgram;
-}
-
 // "${NAME}" stays as it is written if that variable is not set.
 bool is_real_secret(const char* key, const std::string& value) {
   return !value.empty() && node::variable_of({key, value}).empty();
@@ -62,7 +56,7 @@ std::string active_backup_key(const node::Config& config) {
 
 std::vector<Protection> protections_of(const node::Config& config) {
   const bool has_http = !api_listen_address(config).empty();
-  const bool has_login = !config.secret_api.empty() || !config.api_users_file.empty();
+  const bool has_login = config.has_login();
   const bool has_raft = config.listens();
   const bool has_s3 = !config.s3_url.empty();
   const bool has_key = !config.tls_api_key.empty() || !config.tls_raft_key.empty();
@@ -70,6 +64,7 @@ std::vector<Protection> protections_of(const node::Config& config) {
   return {
       {"secret_api", !config.secret_api.empty(), has_http, config.secret_api},
       {"api_users_file", !config.api_users_file.empty(), has_http},
+      {"api_users", !config.api_users.empty(), has_http},
       {"listen_addr_api = none", config.listen_addr_api == "none", has_http && !has_login},
       {"TLS for clients", config.api_tls(), has_http},
       {"tls_api_cert", !config.tls_api_cert.empty(), has_http},
@@ -87,6 +82,12 @@ std::vector<Protection> protections_of(const node::Config& config) {
       {"sql_functions = false", !config.sql_functions, true},
       {"webhook_secret", is_real_secret("webhook_secret", config.webhook_secret), !config.webhook_url.empty()},
   };
+}
+
+// Every starter finds a setting of the cluster in the data directory, and only the cluster ends it.
+bool is_of_cluster(const Protection& protection, const node::Config& config) {
+  return protection.is_on && !std::string_view(protection.name).starts_with("secret_") &&
+         config.is_saved(protection.name);
 }
 
 base::Result<std::string> fingerprint_of(const Protection& protection) {
@@ -124,7 +125,7 @@ base::Result<std::string> missing_protections(ProtectionRecord record, const nod
   std::set<std::string> missing;
   for (const Protection& protection : protections_of(config)) {
     const auto had = record.protections.extract(protection.name);
-    if (had.empty() || !protection.is_needed) continue;
+    if (had.empty() || !protection.is_needed || is_of_cluster(protection, config)) continue;
     if (!protection.is_on) missing.insert(protection.name);
     HQL_ASSIGN(own, fingerprint_of(protection));
     const std::vector<std::string>& known = had.mapped();
@@ -165,7 +166,8 @@ base::Result<ProtectionRecord> record_after(ProtectionRecord record, Starter sta
   auto former = record.protections;
   if (may_lower(starter, record)) record.protections.clear();
   for (const Protection& protection : protections_of(config)) {
-    if (!protection.is_on) continue;
+    if (is_of_cluster(protection, config)) record.protections.erase(protection.name);
+    if (!protection.is_on || is_of_cluster(protection, config)) continue;
     std::vector<std::string>& known = record.protections[protection.name] = former[protection.name];
     if (protection.secret.empty() || !protection.is_needed) continue;
     HQL_ASSIGN(own, fingerprint_of(protection));
@@ -194,6 +196,12 @@ base::Status update_protection(const node::Config& config) {
 void declare_starter(Starter starter) {
   CHECK(starter != Starter::kProgram);
   ::setenv(kStarterVariable, starter == Starter::kService ? "service" : "automatic", 1);
+}
+
+Starter own_starter() {
+  const char* const value = std::getenv(kStarterVariable);
+  const std::string_view name = value != nullptr ? value : "";
+  return name == "service" ? Starter::kService : name == "automatic" ? Starter::kAutomatic : Starter::kProgram;
 }
 
 base::Status check_protection(const node::Config& config) {

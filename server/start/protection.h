@@ -20,6 +20,8 @@ enum class Starter : std::uint8_t { kProgram, kService, kAutomatic };
 // For `hiqlite`, before any thread runs. It sets a variable, because the extension has its own copy of this code.
 void declare_starter(Starter starter);
 
+Starter own_starter();
+
 // For a start in this process. kOwned: it must leave the node to another; the message names what it lacks, and the remedies.
 base::Status check_protection(const node::Config& config);
 // The same for an automatic start with this process's environment, in advance. `given`: as for find_config().

@@ -2,12 +2,16 @@
 #include "server/start/saved_settings.h"
 
 #include <fcntl.h>
+#include <sys/file.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <nlohmann/json.hpp>
 
+#include "base/os/descriptors.h"
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
+#include "base/text/c_locale.h"
 #include "node/config/config_keys.h"
 #include "node/config/config_text.h"
 
@@ -46,13 +50,8 @@ base::Result<base::Json> read_saved_settings(const std::string& data_dir) {
   return text.empty() ? base::Json::object() : base::read_json_or_discard(text);
 }
 
-bool is_saved(const node::Config& config, const std::string& key) {
-  const auto origin = config.secret_origins.find(key);
-  return origin != config.secret_origins.end() && origin->second.ends_with(std::string("/") + kSavedSettingsFile);
-}
-
 bool has_new_saved_address(const node::Config& config) {
-  if (config.listens() && !is_saved(config, "nodes")) return false;
+  if (config.listens() && !config.is_saved("nodes")) return false;
   const auto saved = read_saved_settings(config.data_dir);
   return saved && saved->contains("nodes") && saved->at("nodes") != base::Json::array({node::join_nodes(config)});
 }
@@ -68,8 +67,20 @@ base::Status write_private_file(const std::string& data_dir, const std::string& 
   return written ? env.sync_dir(data_dir) : written;
 }
 
-base::Status write_saved_settings(const std::string& data_dir, const base::Json& settings) {
-  return write_private_file(data_dir, kSavedSettingsFile, settings);
+base::Status edit_saved_settings(const std::string& data_dir, const std::function<void(base::Json&)>& edit) {
+  const std::string path = saved_settings_path(data_dir) + ".lock";
+  const int lock = base::open_tracked(path.c_str(), O_RDWR | O_CREAT | O_NOFOLLOW);
+  if (lock < 0) return base::make_error(base::Code::kIo, "cannot open " + path + ": " + base::errno_text(errno));
+  base::give_to_owner_of(data_dir, lock);
+  while (::flock(lock, LOCK_EX) != 0 && errno == EINTR) continue;
+  base::Status edited = [&]() -> base::Status {
+    HQL_ASSIGN(before, read_saved_settings(data_dir));
+    base::Json after = before;
+    edit(after);
+    return after == before ? base::ok() : write_private_file(data_dir, kSavedSettingsFile, after);
+  }();
+  base::close_tracked(lock);
+  return edited;
 }
 
 }  // namespace server

@@ -12,7 +12,7 @@ namespace http {
 struct TargetHealth {
   std::string name;
   base::Micros restorable_at = 0;   // wall clock; 0: no restore works now
-  std::optional<base::Micros> lag;  // on the leader: the age of the oldest commit that cannot be restored
+  std::optional<base::Micros> lag;  // on its writer: the age of the oldest commit that cannot be restored
 };
 
 struct BackupHealth {
@@ -22,6 +22,9 @@ struct BackupHealth {
   std::optional<base::Micros> log_lag;  // on the node that stores the log
   base::Micros verified_at = 0;         // wall clock of the last good verification; 0: none since the start
   std::vector<TargetHealth> targets;
+  std::vector<std::string> duties;  // server/backup/duty.h
+  std::vector<std::string> behind;  // names of targets: see backup::TargetReport
+  bool is_current = false;          // backups are made by themselves, and a restore would work
 
   // Whether a node in this state serves clients.
   [[nodiscard]] bool is_ready(const std::string& state) const { return state == "healthy" && !restoring; }

@@ -122,6 +122,8 @@ void add_members(Page& page, const node::NodeStatus& status) {
   page.count(status.voters_needed);
   page.gauge("losses_survived", "Failure tolerance: how many more voters can fail without quorum loss.");
   page.count(status.survives);
+  page.gauge("copies", "Nodes that have every acknowledged write.");
+  page.count(status.copies);
   page.gauge("member_reachable", "1 when this node is connected to that member.");
   for (const node::MemberStatus& member : status.members)
     page.count(member.reachable || member.id == status.node_id ? 1 : 0,

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
+#include <set>
 
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
@@ -22,6 +23,8 @@ constexpr Micros kExpiresSoon = 14 * kDay;  // automatic renewal comes earlier
 constexpr std::size_t kHeardMax = 32;       // warnings, and slow links, that are taken from one other node
 constexpr char kSlowLink[] = "slow_link";
 constexpr char kNoBackup[] = "no_backup";
+constexpr char kMissingLink[] = "missing_link";
+constexpr char kOneCopy[] = "one_copy";
 
 std::string name_of(NodeId id) { return "node " + std::to_string(id.value); }
 std::string in_ms(Micros time) { return std::to_string(time / base::kMillisecond) + " ms"; }
@@ -59,6 +62,14 @@ Texts backup_fails(const Own& own) {
   return {own.name() + " has a backup alarm; `backup.error` in the status of that node says what to repair"};
 }
 
+Texts backup_behind(const Own& own) {
+  Texts texts;
+  for (const std::string& target : own.readings.backups.behind)
+    texts.push_back("the backup target " + target + " of " + own.name() +
+                    " lacks commits that are over 60 s old; look at `backup` in the status of each node");
+  return texts;
+}
+
 Texts blocked_writers(const Own& own) { return own.readings.blocked_writers; }
 
 struct Cause {
@@ -66,14 +77,12 @@ struct Cause {
   Texts (*find)(const Own&);  // a text for each warning
 };
 constexpr Cause kCauses[] = {
-    {"blocked_writers", blocked_writers},
-    {"slow_disk", slow_disk},
-    {"certificate_expires", certificate_expires},
-    {"backup_fails", backup_fails},
+    {"blocked_writers", blocked_writers}, {"slow_disk", slow_disk},       {"certificate_expires", certificate_expires},
+    {"backup_fails", backup_fails},       {kBackupBehind, backup_behind},
 };
 
 std::vector<Warning> own_warnings(const Own& own) {
-  std::vector<Warning> found;
+  std::vector<Warning> found = own.readings.of_cluster;
   for (const Cause& cause : kCauses)
     for (std::string& text : cause.find(own))
       found.push_back({cause.kind, own.readings.status.node_id, std::move(text)});
@@ -82,7 +91,24 @@ std::vector<Warning> own_warnings(const Own& own) {
 
 // --- causes that several nodes decide ----------------------------------------------------------------------------------------
 
-bool has_backup(const node::Config& config) { return !config.backup_cron.empty() || config.backup_continuous; }
+// Every node sees these causes itself, so no vitals carry them.
+void add_layout_warnings(const node::NodeStatus& status, std::vector<Warning>& warnings) {
+  const auto named = [&status](NodeId id) {
+    const auto has_id = [id](const node::MemberStatus& member) { return member.id == id; };
+    const auto member = std::find_if(status.members.rbegin(), status.members.rend(), has_id);
+    return name_of(id) + (member != status.members.rend() ? " (" + member->raft_addr + ")" : "");
+  };
+  for (const auto& [one, other] : status.missing_links)
+    warnings.push_back(
+        {kMissingLink, other,
+         named(one) + " and " + named(other) +
+             " do not reach each other; open those ports, or give the nodes addresses that all can reach"});
+  if (status.awaits_mirror && status.copies < 2)
+    warnings.push_back(
+        {kOneCopy, status.leader_id,
+         "only " + name_of(status.leader_id) +
+             " has the latest writes, because no other node keeps up; start the other node, or remove it"});
+}
 
 using RoundTrips = std::map<NodeId, Micros>;
 using Links = std::map<NodeId, RoundTrips>;  // each link under both of its ends
@@ -165,18 +191,22 @@ std::vector<Warning> find_warnings(const node::Config& config, const Readings& r
     if (const auto has = word.find("has_backup"); has != word.end() && *has == true) backed_up = true;
   }
   blame_for_links(std::move(links), warnings);
+  add_layout_warnings(readings.status, warnings);
   if (!backed_up)
     warnings.push_back({kNoBackup, self,
                         "no backup is configured on " + name_of(self) +
                             (words.empty() ? "" : " or on a connected node") +
-                            "; set backup_cron or backup_continuous"});
+                            "; set backup_cron or backup_continuous, for all nodes by `hiqlite config set`"});
   std::stable_sort(warnings.begin(), warnings.end(),
                    [](const Warning& one, const Warning& other) { return one.node < other.node; });
+  std::set<std::string> seen;  // several nodes may find the same
+  std::erase_if(warnings,
+                [&seen](const Warning& each) { return each.kind == kBackupBehind && !seen.insert(each.text).second; });
   return warnings;
 }
 
 std::vector<Warning> Warnings::all(const Readings& readings) const {
-  return find_warnings(node_.config(), readings, node_.peer_vitals(), base::posix_env().wall_clock());
+  return find_warnings(*node_.live_config(), readings, node_.peer_vitals(), base::posix_env().wall_clock());
 }
 
 void Warnings::add_to_vitals(const Readings& readings, Json& word) const {
@@ -184,11 +214,15 @@ void Warnings::add_to_vitals(const Readings& readings, Json& word) const {
     word["warnings"].push_back({{"kind", warning.kind}, {"text", warning.text}});
   for (const auto& [other, round_trip] : own_slow_links(node_.config(), readings))
     word["slow_links"][std::to_string(other.value)] = round_trip;
-  word["has_backup"] = has_backup(node_.config());
+  word["has_backup"] = has_backup(*node_.live_config());
+  word["healthy"] = readings.status.state == "healthy";
+  word["duties"] = readings.backups.duties;
+  word["backup_current"] = readings.backups.is_current;
+  if (!readings.protections.empty()) word["protections"] = base::read_json_or_discard(readings.protections);
 }
 
 std::vector<std::string> Warnings::kinds() {
-  std::vector<std::string> kinds = {kSlowLink, kNoBackup};
+  std::vector<std::string> kinds = {kSlowLink, kNoBackup, kMissingLink, kOneCopy, kSettingsDiffer, kLessProtection};
   for (const Cause& cause : kCauses) kinds.emplace_back(cause.kind);
   return kinds;
 }

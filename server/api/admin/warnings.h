@@ -3,6 +3,7 @@
 //
 // A node finds its own warnings and adds them to its vitals (server/api/admin/vitals.h), so every node shows those of all:
 //   "warnings": [{"kind": text, "text": text}], "slow_links": {node id: round trip in microseconds}, "has_backup": boolean
+// Beside them stand "healthy", "duties" (server/backup/duty.h), "backup_current" and "protections" (server/cluster/).
 //
 // To add a cause, add a row to kCauses in warnings.cc. That gives it a place in every status and in the metric hiqlite_warning.
 // Then add its alert to packages/prometheus/.
@@ -28,6 +29,13 @@ struct Warning {
   std::string text;
 };
 
+// Kinds that server/cluster/steward.h finds.
+inline constexpr char kBackupBehind[] = "backup_behind";
+inline constexpr char kSettingsDiffer[] = "settings_differ";
+inline constexpr char kLessProtection[] = "less_protection";
+
+inline bool has_backup(const node::Config& config) { return !config.backup_cron.empty() || config.backup_continuous; }
+
 struct CertificateEnd {
   std::string key;      // of the configuration, which names the file
   base::Micros at = 0;  // wall clock
@@ -40,6 +48,8 @@ struct Readings {
   std::map<base::NodeId, base::Micros> round_trips;  // to connected nodes
   std::vector<CertificateEnd> certificates;
   std::vector<std::string> blocked_writers = {};  // the texts
+  std::vector<Warning> of_cluster = {};           // the steward's
+  std::string protections = {};                   // JSON
 };
 
 class Warnings {

@@ -1,7 +1,7 @@
-// Shipper: stores the log in one store while it grows, so that a restore can go to any moment since the last backup. The leader calls it
+// Shipper: stores the log in one store while it grows, so that a restore can go to any moment since the last backup. The writer (target.h) calls it
 // once a second, and each call stores one piece: more only for a backlog. compactor.h joins the pieces.
 //
-// Two leaders that do it for a moment both write what is committed, so their pieces agree. One thread, blocking.
+// Two writers that do it for a moment both write what is committed, so their pieces agree. One thread, blocking.
 #pragma once
 
 #include <optional>

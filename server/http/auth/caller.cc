@@ -1,6 +1,8 @@
 // See caller.h.
 #include "server/http/auth/caller.h"
 
+#include <algorithm>
+
 #include "base/os/posix_env.h"
 #include "server/http/request.h"
 
@@ -39,6 +41,17 @@ bool Caller::may(Permission permission) const {
 bool Caller::may(Permission permission, const std::string& database) const {
   return (user_.may(permission) && user_.reaches(database)) ||
          (everybody_ && everybody_->may(permission) && everybody_->reaches(database));
+}
+
+bool Caller::covers(const Caller& before) const {
+  for (unsigned number = 0; number <= static_cast<unsigned>(Permission::kJoinReadReplica); ++number)
+    if (const auto permission = static_cast<Permission>(number); before.may(permission) && !may(permission))
+      return false;
+  const auto is_kept = [this](const std::string& pattern) {
+    return std::find(user_.databases.begin(), user_.databases.end(), pattern) != user_.databases.end();
+  };
+  return !confined() ||
+         (before.confined() && std::all_of(before.user_.databases.begin(), before.user_.databases.end(), is_kept));
 }
 
 std::optional<Refusal> admit_all(const Caller& caller) {

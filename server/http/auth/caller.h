@@ -26,6 +26,8 @@ class Caller {
   [[nodiscard]] const std::shared_ptr<Account>& shared_account() const { return account_; }
   [[nodiscard]] bool may(Permission permission) const;
   [[nodiscard]] bool may(Permission permission, const std::string& database) const;
+  // Whether this caller may do all that `before` may.
+  [[nodiscard]] bool covers(const Caller& before) const;
   // May do everything, on all databases.
   [[nodiscard]] bool owns() const { return may(Permission::kAll) && !confined(); }
   // A user of some databases only. Its SQL sees nothing of what belongs to all: caches, counters, the sets about the node.

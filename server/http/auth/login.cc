@@ -106,8 +106,32 @@ void Login::take_new_secrets() {
   const auto before = std::exchange(secrets_, source_());
   if (before == secrets_) return;
   ++secret_changes_;
+  const bool was_needed = needed();
   secret_ = secrets_->current;
+  if (secrets_->users) users_.use_unless_file(secrets_->users);
+  if (needed() != was_needed)
+    owner_ = std::make_shared<const Caller>(owner("secret_api"), nullptr, accounts_.of("secret_api"));
   if (!secrets_->of_sessions.empty()) sessions_.use_secrets(secrets_->of_sessions);
+}
+
+Closure Login::closure() {
+  take_new_secrets();
+  return secrets_ ? secrets_->closure : Closure();
+}
+
+bool Login::still_holds(const Proof& proof, base::Micros now) {
+  if (closure().kind == Closure::Kind::kClosed) return false;
+  if (!needed()) return true;
+  const SharedUsers users = users_.users(now);
+  if (proof.session) {
+    const bool has_same_key = !secrets_ || secrets_->of_sessions == proof.of_sessions;
+    if (!has_same_key || sessions_.has_ended(proof.session->id)) return false;
+  }
+  if (proof.caller == owner_) return is_secret(proof.password);
+  const auto user = users->find(proof.caller->user().name);
+  if (user == users->end() || user->second.password != proof.caller->user().password) return false;
+  const auto caller = caller_of(*users, user->first);
+  return caller->covers(*proof.caller);
 }
 
 bool Login::is_secret(const std::string& given) const {
@@ -151,6 +175,8 @@ bool Login::check_session(const Request& request, const SharedUsers& users, Proo
   if (!session) return false;
   // Without `users`: the next request shows its cookie again.
   proof = {"", session->user, false, session->user.empty() ? owner_ : caller_of(*users, session->user), nullptr, {}};
+  proof.password = secret_;
+  proof.of_sessions = secrets_ ? secrets_->of_sessions : "";
   proof.session = std::move(session);
   return true;
 }
@@ -176,11 +202,11 @@ std::string Login::forget(const Request& request, bool secure) {
 
 Login::Verdict Login::check(const Request& request, const std::string& address, Proof& proof, base::Micros now,
                             const base::Task& again) {
+  take_new_secrets();
   if (!needed()) {
     proof.caller = owner_;
     return {};
   }
-  take_new_secrets();
   if (proof.caller == owner_ && proof.secret_changes != secret_changes_) proof = {};
   const SharedUsers users = users_.users(now);
   const std::string authorization(request.header("authorization"));
@@ -206,7 +232,8 @@ Login::Verdict Login::check(const Request& request, const std::string& address, 
   }
   const auto given = read_authorization(authorization);
   if (given && is_secret(given->secret)) {
-    proof = {authorization, given->bearer ? "bearer" : given->user, given->bearer, owner_, users, {}, secret_changes_};
+    proof = {authorization, given->bearer ? "bearer" : given->user, given->bearer, owner_, users, {}, secret_changes_,
+             given->secret};
     return {};
   }
   const auto answer = given ? check_user(*users, *given, address, now, again) : Passwords::Answer::kWrong;

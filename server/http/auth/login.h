@@ -41,11 +41,21 @@ class WrongPasswords {
   std::map<std::string, base::Micros> free_at_;  // when all its wrong passwords are forgotten
 };
 
+// Why a node that began with an empty disk serves nobody (server/cluster/blank_guard.h).
+struct Closure {
+  enum class Kind : std::uint8_t { kOpen, kPending, kClosed };  // kPending: requests wait
+  Kind kind = Kind::kOpen;
+  std::string why;
+  bool operator==(const Closure&) const = default;
+};
+
 // The secrets of a node at one moment.
 struct LoginSecrets {
   std::string current;              // secret_api
   std::vector<std::string> others;  // accepted too, during a rotation
   std::string of_sessions;          // see Sessions
+  SharedUsers users = nullptr;      // of `api_users`
+  Closure closure = {};
 };
 
 class Login {
@@ -59,6 +69,8 @@ class Login {
     SharedUsers users = nullptr;           // the file as it was then: another version may have other permissions
     std::optional<Session> session = {};   // by a cookie: a browser sends it also when another page wants it to
     std::uint64_t secret_changes = 0;      // before it
+    std::string password = {};             // for `secret_api`: the value that was given
+    std::string of_sessions = {};          // LoginSecrets::of_sessions, for a session
   };
   struct Verdict {
     enum class Kind : std::uint8_t { kIn, kRefused, kLater };
@@ -69,12 +81,18 @@ class Login {
   Login(std::string secret, UsersFile users, Sessions sessions);
   // Before the server starts. From then on `source` gives the secrets for each request; it returns the same object until they change.
   using SecretsSource = std::function<std::shared_ptr<const LoginSecrets>()>;
-  void follow(SecretsSource source) { source_ = std::move(source); }
+  void follow(SecretsSource source) {
+    source_ = std::move(source);
+    take_new_secrets();
+  }
   [[nodiscard]] bool needed() const { return !secret_.empty() || users_.configured(); }
   // `address` is of the client (client_address()). kIn: `proof` says who it is. kLater: a password is being looked at; `again` is called when that
   // is done, on any thread, and then the caller asks once more.
   Verdict check(const Request& request, const std::string& address, Proof& proof, base::Micros now,
                 const base::Task& again);
+  // Whether a request or a stream that has logged in with `proof` may go on: its password, its session and its rights are still there.
+  bool still_holds(const Proof& proof, base::Micros now);
+  Closure closure();
   // The user whom a request names, if `api_users_file` has that name; else "". An unknown name may be a misplaced password.
   [[nodiscard]] std::string claimed_user(const Request& request) const;
   // For a browser: the header `Set-Cookie` that keeps this caller logged in, or gives his session more time. "": there is no password to stand for.

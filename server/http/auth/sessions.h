@@ -49,6 +49,7 @@ class Sessions {
   // The sessions that were ended here lately, for the other nodes; and what they say.
   [[nodiscard]] std::vector<std::string> ended() const;
   void ended_elsewhere(const std::string& id);
+  [[nodiscard]] bool has_ended(const std::string& id) const { return ended_.contains(id); }
 
  private:
   [[nodiscard]] std::string seal(const std::string& text, const std::string& password) const;

@@ -25,11 +25,17 @@ UsersFile::UsersFile(std::string path, Tell tell) : path_(std::move(path)), tell
 }
 
 const SharedUsers& UsersFile::users(base::Micros now) {
-  if (configured() && now - looked_ >= kLookEvery) {
+  if (!path_.empty() && now - looked_ >= kLookEvery) {
     looked_ = now;
     look();
   }
   return users_;
+}
+
+void UsersFile::use_unless_file(SharedUsers users) {
+  if (!path_.empty()) return;
+  users_ = std::move(users);
+  read_ = true;
 }
 
 // Told once: the file stays as it is until somebody changes it.

@@ -19,7 +19,9 @@ class UsersFile {
 
   // `path` "": there is no such file, and no user. `tell` is told, for people, what was read and what is wrong; may be empty. Reads the file.
   UsersFile(std::string path, Tell tell);
-  [[nodiscard]] bool configured() const { return !path_.empty(); }
+  [[nodiscard]] bool configured() const { return !path_.empty() || read_; }
+  // The users of `api_users`.
+  void use_unless_file(SharedUsers users);
   // Never null. Another pointer: the file was read again.
   const SharedUsers& users(base::Micros now);
   // The same without a look at the file.

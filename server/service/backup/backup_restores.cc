@@ -97,13 +97,13 @@ Result<backup::Restored> restore_stored(BackupSite& site, backup::Target& target
 
 Result<std::int64_t> import_as(BackupSite& site, const std::string& path, const std::string& name) {
   site.restoring.say("writing " + name);
-  auto pages = exec::import_file(path, name, site.node.config().node_id);
+  auto pages = exec::import_file(path, name, site.config.node_id);
   site.restoring.say("");
   return pages;
 }
 
 Result<backup::HiqliteSource> hiqlite_backup_in(BackupSite& site, backup::Target& target, const std::string& id) {
-  const node::Config& config = site.node.config();
+  const node::Config& config = site.config;
   if (target.store().is_server()) return backup::HiqliteSource::object(config, id, site.stopping);
   return backup::HiqliteSource::file(backup::backup_folder(config) + "/" + id, site.stopping);
 }
@@ -132,7 +132,7 @@ Status wait_until_stored(BackupSite& site, backup::Target& target, backup::Resto
   backup::Source source(site.node, site.stopping);
   wish.own = source.cluster();
   const bool is_own = wish.own != 0 && (wish.cluster == 0 || wish.cluster == wish.own);
-  if (!site.node.config().backup_continuous || !wish.id.empty() || wish.moment.index || !is_own) return {};
+  if (!site.config.backup_continuous || !wish.id.empty() || wish.moment.index || !is_own) return {};
   wish.committed = site.node.status().commit_index;
   HQL_ASSIGN(newer, source.entries(wish.committed.next()));  // than the status
   if (!newer.empty()) wish.committed = newer.back().id.index;
@@ -149,7 +149,7 @@ Status wait_until_stored(BackupSite& site, backup::Target& target, backup::Resto
 }
 
 Result<std::string> restore_as_database(BackupSite& site, const std::string& options) {
-  HQL_ASSIGN(wish, parse_wish(options, site.node.config().filename_db));
+  HQL_ASSIGN(wish, parse_wish(options, site.config.filename_db));
   HQL_ASSIGN(target, site.target_named(wish.from));
   const backup::WorkFolder work(site.room("restore-work"));
   if (backup::is_hiqlite_backup_name(wish.restore.id)) return restore_of_hiqlite(site, *target, work.path(), wish);

@@ -12,7 +12,7 @@
 #include "base/text/utc_time.h"
 #include "server/http/auth/caller.h"
 #include "server/http/reply.h"
-#include "server/service/backup/backups.h"
+#include "server/service/backup/live_backups.h"
 
 namespace server {
 namespace {
@@ -52,7 +52,7 @@ class RequestedBackup {
 
 }  // namespace
 
-http::Handler backup_handler(Backups& backups) {
+http::Handler backup_handler(LiveBackups& backups) {
   const auto last = std::make_shared<RequestedBackup>();  // shared by both routes and the running backup
   return [last, &backups](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
     // `backup` alone only downloads, so read-only users have it. A stored backup takes room on the node's disk.

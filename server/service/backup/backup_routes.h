@@ -6,9 +6,9 @@
 
 namespace server {
 
-class Backups;
+class LiveBackups;
 
 // For both methods. `backups` must outlive every request.
-http::Handler backup_handler(Backups& backups);
+http::Handler backup_handler(LiveBackups& backups);
 
 }  // namespace server

@@ -3,6 +3,8 @@
 
 #include "base/log.h"
 #include "base/os/posix_env.h"
+#include "base/text/hex.h"
+#include "net/crypto.h"
 #include "server/backup/answer.h"
 #include "server/backup/settings.h"
 
@@ -11,24 +13,28 @@ namespace server {
 using base::Result;
 using base::Status;
 
-BackupSite::BackupSite(node::Node& given)
-    : node(given), env(base::posix_env(), given.config().data_dir), alarms(given, "") {}
+BackupSite::BackupSite(node::Node& given, node::Config settings, const std::atomic<bool>& is_held)
+    : node(given),
+      config(std::move(settings)),
+      held(is_held),
+      env(base::posix_env(), given.config().data_dir),
+      alarms(given, "") {}
 
 Status BackupSite::open(const backup::Settings& settings, const base::ThreadLane::FailureHandler& on_failure) {
-  const node::Config& config = node.config();
   keys = settings.keys;
   for (const std::string& doubt : settings.doubts) base::log_warn("backup: " + doubt);
-  const auto add = [&](const char* name, int days, std::unique_ptr<backup::Store> patient,
+  const auto add = [&](const char* name, const std::string& duty, int days, std::unique_ptr<backup::Store> patient,
                        std::unique_ptr<backup::Store> quick) {
     const std::string folder = room("ship-work-" + std::to_string(targets.size()));
     backup::remove_leftovers(base::posix_env(), folder);
     targets.push_back(std::make_unique<backup::Target>(
-        node, backup::TargetParams{name, keys, days, folder, std::move(patient), std::move(quick), stopping, stopped,
-                                   env, on_failure}));
+        node, backup::TargetParams{name, duty, config, keys, days, folder, std::move(patient), std::move(quick),
+                                   stopping, stopped, held, env, on_failure}));
   };
   // The log is stored even when the disk is nearly full: the node writes as much of it itself.
   const std::string folder = backup::backup_folder(config);
-  add("local", config.backup_keep_days_local, backup::open_folder(env, folder),
+  const std::string duty = config.backup_dir.empty() ? "folder of node " + std::to_string(config.node_id.value) : "";
+  add("local", duty, config.backup_keep_days_local, backup::open_folder(env, folder),
       backup::open_folder(base::posix_env(), folder));
   if (config.s3_url.empty()) return {};
   backup::S3Place place = backup::s3_place(config);
@@ -37,7 +43,8 @@ Status BackupSite::open(const backup::Settings& settings, const base::ThreadLane
   place.stopping = &stopped;
   place.patience = backup::Patience::kShort;
   HQL_ASSIGN(quick, backup::open_s3(env, place));
-  add("s3", config.backup_keep_days, std::move(patient), std::move(quick));
+  HQL_ASSIGN(digest, net::sha256(base::view_of(place.url + " " + place.bucket + " " + place.prefix)));
+  add("s3", "s3 " + base::hex(digest), config.backup_keep_days, std::move(patient), std::move(quick));
   return {};
 }
 

@@ -34,7 +34,8 @@ class Activity {
 
 class BackupSite {
  public:
-  explicit BackupSite(node::Node& given);
+  // `is_held`: see backup::TargetParams.
+  BackupSite(node::Node& given, node::Config settings, const std::atomic<bool>& is_held);
   // Touches no store. kConfig: a key or a value of the configuration is wrong.
   base::Status open(const backup::Settings& settings, const base::ThreadLane::FailureHandler& on_failure);
 
@@ -43,12 +44,14 @@ class BackupSite {
   // The target of that name; with "", the one where a restore looks: the server if there is one. kArgument.
   [[nodiscard]] base::Result<backup::Target*> target_named(const std::string& name) const;
   // A folder in the data directory.
-  [[nodiscard]] std::string room(const std::string& name) const { return node.config().data_dir + "/" + name; }
+  [[nodiscard]] std::string room(const std::string& name) const { return config.data_dir + "/" + name; }
   // Restores into `folder`. It shows its progress in `restoring`, ends with the node, and tells the target about damage.
   base::Result<backup::Restored> restore(base::Env& files, backup::Target& target, const std::string& folder,
                                          const backup::RestoreWish& wish);
 
   node::Node& node;
+  const node::Config config;  // with the settings of the cluster, as they were when this object was made
+  const std::atomic<bool>& held;
   audit::SharedLog audit;
   base::SpareRoom env;  // for the files of backups
   backup::Keys keys;

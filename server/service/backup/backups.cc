@@ -5,30 +5,40 @@
 #include "server/backup/cluster_data.h"
 #include "server/backup/settings.h"
 #include "server/service/backup/backup_restores.h"
+#include "server/start/inputs.h"
 
 namespace server {
 
 using base::Result;
 
-Backups::Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::FailureHandler& on_failure)
-    : site_(node),
-      loop_(loop),
-      clock_lane_("hql-cron", on_failure),
-      maker_lane_("hql-backup", on_failure),
-      restore_lane_("hql-restore", on_failure),
-      list_lane_("hql-list", on_failure) {}
+Backups::Backups(const Parts& parts, node::Config config)
+    : site_(parts.node, std::move(config), parts.held),
+      loop_(parts.loop),
+      clock_lane_("hql-cron", parts.on_failure),
+      maker_lane_("hql-backup", parts.on_failure),
+      restore_lane_("hql-restore", parts.on_failure),
+      list_lane_("hql-list", parts.on_failure) {}
 
 Backups::~Backups() {
   begin_stop(0);
   static_cast<void>(end_stop(0));  // it fails only after store_tail()
 }
 
-Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, const audit::SharedLog& audit, base::Lane& loop,
-                                               const base::ThreadLane::FailureHandler& on_failure) {
-  std::unique_ptr<Backups> made(new Backups(node, loop, on_failure));
-  made->site_.audit = audit;
-  HQL_ASSIGN(settings, backup::read_settings(node.config()));
-  HQL_TRY(made->site_.open(settings, on_failure));
+Result<std::shared_ptr<Backups>> Backups::make(const Parts& parts, node::Config config) {
+  node::Node& node = parts.node;
+  const auto read = read_backup_settings(config);
+  if (!read && !config.backup_restore.empty()) return read.error();
+  if (!read) {
+    config.backup_continuous = false;
+    config.backup_cron.clear();
+    config.s3_url.clear();
+  }
+  const backup::Settings settings = read ? *read : backup::Settings();
+  std::shared_ptr<Backups> made(new Backups(parts, std::move(config)));
+  made->site_.audit = parts.audit;
+  if (!read) made->usable_ = read.error();
+  made->site_.alarms.report(backup::Cause::kSettings, made->usable_);
+  HQL_TRY(made->site_.open(settings, parts.on_failure));
   remove_past(made->site_);
   for (const char* const left : {"backup-work", "restore-work", "verify-work", "begin-work"})
     backup::remove_leftovers(base::posix_env(), made->site_.room(left));
@@ -46,15 +56,15 @@ Result<std::unique_ptr<Backups>> Backups::make(node::Node& node, const audit::Sh
 
 void Backups::start() {
   started_ = true;
-  const node::Config& config = site_.node.config();
+  const node::Config& config = site_.config;
   if (!first_) start_targets();
-  if (!first_) loop_.post([this] { watch_door(); });
+  if (!first_) watch_door_at(base::now());
   if (first_ || backups_ || verifications_ || config.backup_continuous) clock_lane_.post([this] { tick(); });
 }
 
 // A folder that nobody has asked for stays uncreated, and has no thread.
 void Backups::start_targets() {
-  const node::Config& config = site_.node.config();
+  const node::Config& config = site_.config;
   const auto there = base::posix_env().exists(backup::backup_folder(config));
   const bool uses_folder = config.backup_continuous || !config.backup_cron.empty() || (there && *there);
   for (const auto& target : site_.targets)

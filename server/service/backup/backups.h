@@ -18,11 +18,17 @@
 
 namespace server {
 
-class Backups {
+class Backups : public std::enable_shared_from_this<Backups> {
  public:
-  // kConfig: a key or a value of the configuration is wrong.
-  static base::Result<std::unique_ptr<Backups>> make(node::Node& node, const audit::SharedLog& audit, base::Lane& loop,
-                                                     const base::ThreadLane::FailureHandler& on_failure);
+  struct Parts {  // all outlive the object
+    node::Node& node;
+    const audit::SharedLog& audit;
+    base::Lane& loop;
+    const std::atomic<bool>& held;  // see backup::TargetParams
+    base::ThreadLane::FailureHandler on_failure;
+  };
+  // If the keys of `config` do not work, the object stores nothing, and has an alarm. It is shared with whoever reads its status.
+  static base::Result<std::shared_ptr<Backups>> make(const Parts& parts, node::Config config);
   ~Backups();
   Backups(const Backups&) = delete;
   Backups& operator=(const Backups&) = delete;
@@ -36,6 +42,8 @@ class Backups {
   // Before the node's lanes stop: waits for that until `deadline` (Env::now()), and joins the threads.
   // kIo: the stored log still lacks its full backup.
   base::Status end_stop(base::Micros deadline);
+  // In place of those three, while the node runs on with other settings.
+  void retire();
 
   // The operations kBackup to kDeleteBackup and kBackupRanges of client/rpc/call.h. `done` on the loop lane.
   void serve(rpc::Call call, const Answered& done);
@@ -46,6 +54,7 @@ class Backups {
   // JSON: `backup` in hql_status().
   [[nodiscard]] std::string status() const;
   [[nodiscard]] http::BackupHealth health() const;
+  [[nodiscard]] bool is_restoring() const { return restoring_; }
 
  private:
   using Targets = std::vector<backup::Target*>;
@@ -56,7 +65,7 @@ class Backups {
     kNeeded,   // by a target; not stored if it is no better than the last one
   };
 
-  Backups(node::Node& node, base::Lane& loop, const base::ThreadLane::FailureHandler& on_failure);
+  Backups(const Parts& parts, node::Config config);
 
   // `done` on any thread, when all of `targets` have the backup or have failed.
   void make_backup(Targets targets, Occasion occasion, const Made& done);
@@ -77,11 +86,14 @@ class Backups {
   void verify_if_due(const node::NodeStatus& status);
   // Loop lane.
   void watch_door();
+  void watch_door_at(base::Micros time);  // any thread
   // The thread that stops.
   [[nodiscard]] bool owes_base() const;
   void store_base(base::Micros deadline);
+  void end_work();
 
   BackupSite site_;
+  base::Status usable_;  // else why its keys do not work
   base::Lane& loop_;
   std::atomic<bool> restoring_{false};  // clients wait for `backup_restore`, of this node or another
   std::atomic<bool> verifying_{false};  // by the schedule

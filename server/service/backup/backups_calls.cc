@@ -30,6 +30,7 @@ void Backups::serve(rpc::Call call, const Answered& done) {
     const auto targets = site_.targets_named(call.text);
     return targets ? make_backup(*targets, Occasion::kOrdered, answer) : done(targets.error());
   }
+  if (!usable_) return done(usable_.error());
   backup::LazyLane& lane =
       call.op == rpc::Op::kRestore || call.op == rpc::Op::kVerifyBackup ? restore_lane_ : list_lane_;
   if (!lane.post([this, call = std::move(call), answer] { answer(run(call)); })) done(backup::interrupted_by_stop());
@@ -95,7 +96,7 @@ Status Backups::remove(const std::string& what) {
 }
 
 void Backups::log_read(const std::function<void(Result<base::Index>)>& done) {
-  if (!site_.node.config().backup_continuous) return done(base::Index(UINT64_MAX));
+  if (!site_.config.backup_continuous) return done(base::Index(UINT64_MAX));
   if (!list_lane_.post([this, done] { loop_.post([done, last = last_stored()] { done(last); }); }))
     done(backup::interrupted_by_stop());
 }

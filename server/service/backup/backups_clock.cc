@@ -1,8 +1,10 @@
 // What backups do by the clock: schedules, and the restore that a new cluster begins with (server/service/backup/backups.h).
+#include <algorithm>
 #include <utility>
 
 #include "base/os/posix_env.h"
 #include "server/backup/cluster_data.h"
+#include "server/backup/duty.h"
 #include "server/service/backup/backups.h"
 
 namespace server {
@@ -20,7 +22,7 @@ constexpr Micros kVerifyRetry = 600 * base::kSecond;
 void Backups::tick() {
   if (site_.stopping) return;
   if (first_) begin_cluster();
-  if (!first_) {
+  if (!first_ && !site_.held) {
     const node::NodeStatus status = site_.node.status();
     make_due_backups(status);
     verify_if_due(status);
@@ -55,8 +57,14 @@ void Backups::watch_door() {
   } else {
     site_.alarms.clear(Cause::kRestore);
   }
-  if (restoring || !healthy || (site_.node.config().nodes.size() > 1 && !backup::has_tables(status)))
-    loop_.post_at(base::posix_env().now() + kDoorLook, [this] { watch_door(); });
+  if (restoring || !healthy || (site_.config.nodes.size() > 1 && !backup::has_tables(status)))
+    watch_door_at(base::now() + kDoorLook);
+}
+
+void Backups::watch_door_at(Micros time) {
+  loop_.post_at(time, [weak = weak_from_this()] {
+    if (const auto self = weak.lock()) self->watch_door();
+  });
 }
 
 void Backups::make_due_backups(const node::NodeStatus& status) {
@@ -74,12 +82,18 @@ void Backups::make_due_backups(const node::NodeStatus& status) {
                 [](const Text&) {});  // errors are alarms
 }
 
-// Without a server, only the leader's folder is sure to have the log.
+// Without a server, the leader verifies its folder. If only some nodes have the schedule, that is a duty.
 void Backups::verify_if_due(const node::NodeStatus& status) {
   if (!verifications_) return;
   const Micros now = base::posix_env().wall_clock();
-  const bool by_leader = site_.targets.size() == 1 && site_.node.config().backup_continuous;
-  const bool is_own_job = by_leader ? status.role == "leader" : backup_rank(status) == 0;
+  const bool by_leader = site_.targets.size() == 1 && site_.config.backup_continuous;
+  const auto words = site_.node.peer_vitals();
+  const bool all_verify = std::all_of(words.begin(), words.end(), [](const auto& word) {
+    return word.second.empty() || backup::lists_duty(backup::kVerifyDuty, word.second);
+  });
+  const bool is_own_job = !all_verify ? backup::has_duty(backup::kVerifyDuty, status, words) == true
+                          : by_leader ? status.role == "leader"
+                                      : backup_rank(status) == 0;
   bool due = verifications_->turn(now, 0).has_value();
   if (!is_own_job) return site_.alarms.clear(Cause::kVerify);
   if (site_.alarms.has(Cause::kVerify)) {

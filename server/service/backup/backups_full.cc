@@ -33,6 +33,11 @@ base::Result<backup::PackedBackup> Backups::pack_backup() {
 
 void Backups::make_backup(Targets targets, Occasion occasion, const Made& done) {
   if (site_.stopping) return done(backup::interrupted_by_stop());
+  if (!usable_) return done(usable_.error());
+  if (site_.held)
+    return done(
+        base::make_error(base::Code::kBusy,
+                         "this node began with an empty disk, and may lack its cluster's keys; its status says more"));
   if (restoring_ && !backup::is_worth_a_backup(site_.node)) return done(backup::restore_is_unfinished());
   for (backup::Target* const target : targets) target->expect_backup();
   const auto make = [this, targets = std::move(targets), occasion, done] {

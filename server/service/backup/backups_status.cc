@@ -6,6 +6,7 @@
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
 #include "server/backup/cluster_data.h"
+#include "server/backup/duty.h"
 #include "server/service/backup/backups.h"
 
 namespace server {
@@ -22,14 +23,20 @@ http::BackupHealth Backups::health() const {
   http::BackupHealth health;
   health.restoring = awaits_data(site_.node.status());
   health.failing = !site_.alarms.text().empty();
+  if (verifications_) health.duties.emplace_back(backup::kVerifyDuty);
   for (const auto& target : site_.targets) {
     if (!target->started()) continue;
     const backup::TargetReport report = target->report();
     health.failing = health.failing || !report.error.empty();
     health.targets.push_back({target->name(), report.restorable ? report.restorable->time : 0, report.lag});
+    if (!report.duty.empty()) health.duties.push_back(report.duty);
+    if (report.is_behind) health.behind.push_back(target->name());
     if (report.shipped)
       health.log_lag = std::max(health.log_lag.value_or(0), base::posix_env().now() - report.shipped_at);
   }
+  const bool is_scheduled = site_.config.backup_continuous || backups_.has_value();
+  health.is_current = is_scheduled && !health.targets.empty() &&
+                      (health.targets.back().restorable_at != 0 || !backup::is_worth_a_backup(site_.node));
   const base::MutexLock lock(mutex_);
   health.last_at = last_at_;
   health.verified_at = verified_at_;

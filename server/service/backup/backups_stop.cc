@@ -28,7 +28,7 @@ void await_all(const std::vector<std::future<void>>& futures, base::Micros deadl
 
 // A node that has waited for a quorum since its start has acknowledged nothing.
 bool Backups::owes_base() const {
-  if (!started_ || !led_ || !site_.node.config().backup_continuous) return false;
+  if (!started_ || !led_ || !site_.config.backup_continuous) return false;
   const node::NodeStatus status = site_.node.status();
   return (status.role == "leader" || status.transactions + status.commands > 0) &&
          backup::is_worth_a_backup(site_.node);
@@ -69,8 +69,17 @@ void Backups::begin_stop(base::Micros deadline) {
   if (site_.stopping) return;
   led_ = leads_or_might(site_.node.status());
   if (owes_base()) store_base(deadline);
+  end_work();
+}
+
+void Backups::end_work() {
   site_.stopping = true;
   for (backup::LazyLane* const lane : {&clock_lane_, &maker_lane_, &restore_lane_, &list_lane_}) lane->stop();
+}
+
+void Backups::retire() {
+  end_work();
+  static_cast<void>(end_stop(0));  // it fails only after store_tail()
 }
 
 void Backups::store_tail() {
@@ -91,8 +100,8 @@ base::Status Backups::end_stop(base::Micros deadline) {
                           "the node has stopped, but a restore from " + target.store().name() +
                               " may lack acknowledged writes: no complete full backup leads to them (" +
                               (why.empty() ? "the stop could not wait for one" : why) + "); keep data_dir \"" +
-                              site_.node.config().data_dir + "\", start the node again, and run hiqlite backup" +
-                              base::data_dir_option(site_.node.config().data_dir));
+                              site_.config.data_dir + "\", start the node again, and run hiqlite backup" +
+                              base::data_dir_option(site_.config.data_dir));
 }
 
 }  // namespace server

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
+#include "cache/answers.h"
 #include "exec/copy.h"
 #include "node/apply/door.h"
 #include "node/read/lease_counter.h"
@@ -89,7 +90,7 @@ Result<std::optional<backup::HiqliteSource>> find_hiqlite_backup(const node::Con
 void ClusterRestore::begin() {
   began_empty_ = !is_done() && (attempts() > 0 || node_.databases({}, 1).empty());
   if (!is_done()) node_.close_door();
-  if (takes_over_hiqlite(node_.config())) takeover_.emplace(node_);
+  if (takes_over_hiqlite(site_.config)) takeover_.emplace(node_);
 }
 
 std::int64_t ClusterRestore::counter(const std::string& name) const {
@@ -106,7 +107,7 @@ backup::Target& ClusterRestore::target() const {
 
 void ClusterRestore::tell(const std::string& text) {
   if (std::exchange(told_, true)) return;
-  const std::string line = "backup_restore = \"" + node_.config().backup_restore + "\": " + text;
+  const std::string line = "backup_restore = \"" + site_.config.backup_restore + "\": " + text;
   base::log_warn("backup: " + line);
   node_.note("backup", line);
 }
@@ -116,7 +117,7 @@ Result<bool> ClusterRestore::go_on() {
     tell(began_empty_ ? "this node gets its data from the cluster; the log of the node that led at the start says what "
                         "was restored"
                       : kSkipped);
-    if (const Status noted = note_hiqlite_data(node_.config()); !noted)
+    if (const Status noted = note_hiqlite_data(site_.config); !noted)
       base::log_warn("backup: later writes of Hiqlite will not be noticed: " + noted.error().message);
     node_.open_door();
     return true;
@@ -159,7 +160,7 @@ Status ClusterRestore::step(const node::NodeStatus& status) {
 }
 
 Result<bool> ClusterRestore::probe() {
-  HQL_ASSIGN(source, find_hiqlite_backup(node_.config(), setting_, site_.keys, site_.stopping));
+  HQL_ASSIGN(source, find_hiqlite_backup(site_.config, setting_, site_.keys, site_.stopping));
   source_ = std::move(source);
   if (source_) return true;
   backup::RestoreSetting setting = setting_;
@@ -233,7 +234,7 @@ Status ClusterRestore::attempt(const node::NodeStatus& status) {
       HQL_TRY(drop(database.name));
     }
   audit::Operation restore(audit::sink_of(site_.audit), {"restore", audit::this_process()});
-  restore.entry().with("backup_restore", node_.config().backup_restore);
+  restore.entry().with("backup_restore", site_.config.backup_restore);
   restore.start();
   Status written = write_databases();
   restore.end_with(written);
@@ -308,7 +309,7 @@ Result<std::int64_t> ClusterRestore::add(const std::string& counter, std::int64_
 }
 
 Status ClusterRestore::write_databases() {
-  const node::Config& config = node_.config();
+  const node::Config& config = site_.config;
   const backup::WorkFolder work(config.data_dir + "/begin-work");
   if (takeover_) return write_file(takeover_->file(), takeover_->file() + ", without the caches and locks of Hiqlite,");
   if (source_) {
@@ -333,7 +334,7 @@ Status ClusterRestore::write_databases() {
 }
 
 Status ClusterRestore::write_file(const std::string& path, const std::string& origin) {
-  const node::Config& config = node_.config();
+  const node::Config& config = site_.config;
   site_.restoring.say("writing " + config.filename_db);
   HQL_TRY(exec::import_file(path, config.filename_db, config.node_id));
   tell("the cluster begins with " + origin + " as " + config.filename_db);
@@ -357,6 +358,7 @@ Status ClusterRestore::write_shared(const cache::State& shared) {
       const std::int64_t* const number = std::get_if<std::int64_t>(&entry->value);
       const bool is_counter = entry->cache.empty() && number != nullptr;
       if (is_counter && (entry->key.starts_with(kOurs) || entry->key == node::kLeaseTimeCounter)) continue;
+      if (cache::is_answers(entry->cache) && entry->key.starts_with(cache::kOfCluster)) continue;
       const base::Micros ttl =
           entry->expires == 0 ? 0 : std::max<base::Micros>(1, entry->expires - shared.replicated_time());
       sent.emplace_back();
