@@ -1,7 +1,8 @@
 // Ownership: the one rule for who runs the node of a data directory (ARCHITECTURE 9). Pure. Caller: cli/serve/claim.cc.
 //
-// Whoever has the lock of the directory runs the node (start/data_dir_lock.h). A *service*, `hiqlite serve`, has the first claim to it, and shows that
-// by a mark (mark.h). A *replacement*, `hiqlite serve --while-used`, runs the node for programs only while no service wants it. Neither ever attaches.
+// Whoever has the lock of the directory runs the node (start/data_dir_lock.h). A *service*, `hiqlite serve`, has the first claim to it,
+// and shows that by a mark (mark.h). A *replacement*, `hiqlite serve --while-used`, runs the node for programs only while no service wants it.
+// Neither ever attaches.
 //
 //                  lock is free                        signal, or for a replacement a service's mark
 //   wanting  ------------------------>  running  ----------------------------------------------------->  ended

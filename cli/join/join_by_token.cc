@@ -96,7 +96,7 @@ class Applicant {
 };
 
 base::Status Applicant::save(Json reply, const net::Address& member, net::Address address, const Json& before) const {
-  Json& settings = reply["settings"];
+  Json settings = reply["settings"];
   if (!settings.is_object() || !settings["node_id"].is_number_unsigned())
     return base::make_error(Code::kProtocol, "its answer has no settings");
   if (const Json& place = reply["raft_addr"]; place.is_string()) {

@@ -1,6 +1,7 @@
 // See settings_keeper.h.
 #include "server/cluster/settings_keeper.h"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/log.h"
@@ -32,10 +33,14 @@ SettingsKeeper::SettingsKeeper(node::Node& node, LiveConfig& live, LiveSecrets& 
       on_change_(std::move(on_change)) {
   auto saved = read_saved_settings(node.config().data_dir);
   if (!saved) return;  // the start has just read it
-  values_ = settings_in(*saved);
+  values_ = base::dump_json(settings_in(*saved));
   if (const Json& version = (*saved)[kSavedVersion]; version.is_number_unsigned()) version_ = version;
   if (const Json& secret = (*saved)[kOwnSecret]; secret.is_string()) own_secret_ = secret;
 }
+
+Json SettingsKeeper::values() const { return base::read_json_or_discard(values_); }
+
+bool SettingsKeeper::sets(const std::string& key) const { return values().contains(key); }
 
 std::optional<Json> SettingsKeeper::open(const std::string& sealed) const {
   const AcceptedSecret raft = secrets_.raft();
@@ -67,7 +72,7 @@ void SettingsKeeper::publish(const std::string& sealed) {
   const auto secret = sealing_secret();
   if (!secret || (!sealed.empty() && sealed_again_ == std::to_string(version_) + *secret)) return;
   const base::Status published = entry_.update(node_.now() + kPublishMax, [&](const std::string& now) {
-    return now == sealed ? seal_settings(values_, version_, *secret) : now;
+    return now == sealed ? seal_settings(values(), version_, *secret) : now;
   });
   if (published) sealed_again_ = std::to_string(version_) + *secret;
 }
@@ -90,26 +95,26 @@ bool SettingsKeeper::sync(const node::NodeStatus& status) {
   open_trouble_ = values ? "" : cannot_open().message;
   if (!values) return false;
   opened_ = attempt;
-  if (version != version_) take(std::move(*values), version);
+  if (version != version_) take(*values, version);
   return is_current;
 }
 
 void SettingsKeeper::save() {
   const base::Status saved =
-      edit_saved_settings(node_.config().data_dir, [this](Json& each) { save_settings(each, values_, version_); });
+      edit_saved_settings(node_.config().data_dir, [this](Json& each) { save_settings(each, values(), version_); });
   save_trouble_ = saved ? "" : "cannot save the settings of the cluster: " + saved.error().message;
 }
 
 // The settings act also if the disk is full.
-void SettingsKeeper::take(Json values, std::uint64_t version) {
-  values_ = std::move(values);
+void SettingsKeeper::take(const Json& values, std::uint64_t version) {
+  values_ = base::dump_json(values);
   version_ = version;
   save();
   const node::Config& start = node_.config();
   node::Config config = start.unsaved ? *start.unsaved : start;
   config.data_dir = start.data_dir;
   auto saved = read_saved_settings(start.data_dir);
-  if (saved) save_settings(*saved, values_, version_);
+  if (saved) save_settings(*saved, values, version_);
   const base::Status added =
       saved ? node::add_saved_keys(base::dump_json(*saved), saved_settings_path(start.data_dir), config)
             : saved.error();
@@ -119,7 +124,7 @@ void SettingsKeeper::take(Json values, std::uint64_t version) {
     opened_.clear();
     return;
   }
-  secrets_.follow(config, values_.contains("secret_api") && config.is_saved("secret_api"));
+  secrets_.follow(config, sets("secret_api") && config.is_saved("secret_api"));
   live_.set(std::move(config));
   node_.note("config", "the settings of the cluster have changed");
   on_change_();
@@ -141,7 +146,7 @@ base::Status SettingsKeeper::change(const Json& request, base::Micros deadline) 
   HQL_TRY(entry_.update(deadline, [&](const std::string& sealed) -> base::Result<std::string> {
     if (sealed.empty()) HQL_TRY(check_members());
     const bool is_known = sealed.empty() || sealed_version(sealed) == version_;
-    const std::optional<Json> before = is_known ? std::optional<Json>(std::in_place, values_) : open(sealed);
+    const std::optional<Json> before = is_known ? std::optional<Json>(std::in_place, values()) : open(sealed);
     if (!before && !replaces) return cannot_open();
     Json kept = replaces ? Json::object() : *before;
     if (replaces && before && before->contains("secret_api")) kept["secret_api"] = before->at("secret_api");
@@ -162,10 +167,11 @@ base::Result<Json> SettingsKeeper::shown(base::Micros deadline) {
   sync(node_.status());
   if (!open_trouble_.empty()) return cannot_open();
   if (!save_trouble_.empty()) return base::make_error(Code::kIo, save_trouble_);
-  HQL_ASSIGN(config, config_of_settings(values_));
+  const Json all = values();
+  HQL_ASSIGN(config, config_of_settings(all));
   Json shown = Json::object();
   for (const node::ConfigKey& key : node::config_keys())
-    if (values_.contains(key.name)) shown[key.name] = key.get(config);
+    if (all.contains(key.name)) shown[key.name] = key.get(config);
   return shown;
 }
 
@@ -174,12 +180,13 @@ std::vector<std::string> SettingsKeeper::differences() const {
   std::vector<std::string> texts;
   if (!open_trouble_.empty()) texts.push_back(open_trouble_);
   if (!save_trouble_.empty()) texts.push_back(name + " " + save_trouble_);
-  if (values_.empty()) return texts;
-  const auto wanted = config_of_settings(values_);
+  if (values_ == "{}") return texts;
+  const Json all = values();
+  const auto wanted = config_of_settings(all);
   const auto own = live_.get();
   std::string keys;
   for (const node::ConfigKey& key : node::config_keys()) {
-    if (!wanted || !values_.contains(key.name)) continue;
+    if (!wanted || !all.contains(key.name)) continue;
     const bool has_own_users = std::string_view(key.name) == "api_users" && !own->api_users_file.empty();
     if (has_own_users || node::revealed_value(key, *wanted) != node::revealed_value(key, *own))
       keys += (keys.empty() ? "" : ", ") + std::string(has_own_users ? "api_users_file" : key.name);

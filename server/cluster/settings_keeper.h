@@ -10,10 +10,11 @@
 
 #include <cstdint>
 #include <functional>
-#include <nlohmann/json.hpp>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "base/text/json.h"
 #include "server/cluster/cluster_entry.h"
 #include "server/cluster/live_config.h"
 #include "server/start/live_secrets.h"
@@ -33,18 +34,19 @@ class SettingsKeeper {
   // The latest settings, with "***" for secrets.
   base::Result<base::Json> shown(base::Micros deadline);
 
-  [[nodiscard]] const base::Json& values() const { return values_; }
+  [[nodiscard]] bool sets(const std::string& key) const;
   [[nodiscard]] bool has_settings() const { return version_ != 0; }
   // For people: how this node differs from the settings.
   [[nodiscard]] std::vector<std::string> differences() const;
 
  private:
+  [[nodiscard]] base::Json values() const;
   [[nodiscard]] std::optional<base::Json> open(const std::string& sealed) const;
   [[nodiscard]] base::Error cannot_open() const;
   base::Result<std::string> sealing_secret();
   base::Status check_members() const;
   void publish(const std::string& sealed);
-  void take(base::Json values, std::uint64_t version);
+  void take(const base::Json& values, std::uint64_t version);
   void save();
 
   node::Node& node_;
@@ -52,7 +54,7 @@ class SettingsKeeper {
   LiveSecrets& secrets_;
   const ClusterEntry entry_;
   const base::Task on_change_;
-  base::Json values_ = base::Json::object();
+  std::string values_ = "{}";  // JSON
   std::uint64_t version_ = 0;
   std::string own_secret_;    // of a node that has no secret_raft
   std::string opened_;        // the last sealed text that was opened, and the secret_raft of that time

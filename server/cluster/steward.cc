@@ -2,6 +2,7 @@
 #include "server/cluster/steward.h"
 
 #include <algorithm>
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/log.h"
@@ -88,7 +89,7 @@ void Steward::tick() {
                            " runs an earlier release, which ignores changes of the cluster's settings; upgrade it"});
   std::vector<http::Warning> before;
   const std::size_t logged_here = found.size();
-  if (std::string text = watch_.find_orphans(status, settings_.values().contains("backup_continuous")); !text.empty())
+  if (std::string text = watch_.find_orphans(status, settings_.sets("backup_continuous")); !text.empty())
     found.push_back({http::kBackupBehind, status.node_id, std::move(text)});
   {
     const base::MutexLock lock(mutex_);

@@ -1,6 +1,6 @@
-// Steward: keeps what belongs to the whole cluster current on this node: settings, tokens, the members' addresses, and the watch over backups
-// (ARCHITECTURE 13.1). Its parts wait for the log, so they share a lane of their own. A node without an address starts that lane with its first setting.
-// Caller: server/owned_node.cc. Any thread.
+// Steward: keeps on this node what belongs to the whole cluster: settings, tokens, the members' addresses, and the watch over backups
+// (ARCHITECTURE 13.1). Its parts wait for the log, so they share a lane of their own. A node without an address starts that lane with
+// its first setting. Caller: server/owned_node.cc. Any thread.
 #pragma once
 
 #include <atomic>

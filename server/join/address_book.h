@@ -1,5 +1,6 @@
-// AddressBook: for a node whose address comes from a token. It keeps `join` in server.cluster equal to the addresses of the other members, so the node
-// finds them also without its log. And it sends hints (hint.h) to those that are missing. On the steward's lane; hints have a lane of their own.
+// AddressBook: for a node whose address comes from a token. It keeps `join` in server.cluster equal to the addresses of the other members,
+// so the node finds them also without its log. And it sends hints (hint.h) to those that are missing.
+// On the steward's lane; hints have a lane of their own.
 #pragma once
 
 #include <atomic>

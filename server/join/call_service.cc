@@ -243,7 +243,7 @@ base::Result<Json> CallService::change_secret(const Json& request) {
   const AcceptedSecret secret = accepted();
   const bool has_next = secret.current() == next;
   if (step == "finish" && has_next && secret.others().empty()) return Json::object();
-  if (settings_.values().contains(key))
+  if (settings_.sets(key))
     return base::make_error(Code::kRefused, key + " is a setting of the cluster; run this command on an upgraded node");
   if (!config.is_saved(key))
     return base::make_error(Code::kRefused, key + " is in its configuration or environment; change it there, with " +
