@@ -240,6 +240,7 @@ Status RealNode::listen(const node::Config& config) {
     base::log_warn("net: " + text);
     node->note("peer", text);
   };
+  reclaim_port(options.listen);
   auto listening = net::TcpTransport::listen(*loop_, std::move(options));
   if (!listening) return listening.error();
   transport_ = std::move(*listening);

@@ -23,6 +23,7 @@ namespace {
 // Each member sends hints twice a second, unless other missing machines delay it.
 constexpr base::Micros kHintOnLoopback = 1500 * base::kMillisecond;
 constexpr base::Micros kHintOnNetwork = 4 * base::kSecond;
+constexpr char kHintHostVariable[] = "HIQLITE_HINT_HOST";  // in place of all interfaces
 constexpr base::Micros kHintSlice = 100 * base::kMillisecond;
 
 bool is_supervised() {
@@ -36,11 +37,14 @@ bool is_supervised() {
 std::string host_for_hints(const Parsed& parsed, const node::Config& config) {
   const auto ready = net::parse_address(parsed.get("ready-addr"), "");
   const auto api = net::parse_address(config.listen_addr_api, "");
-  if (is_supervised() || (ready && !net::is_loopback(*ready)) || (api && !net::is_loopback(*api) && config.has_login()))
-    return "::";
+  const char* const wanted = std::getenv(kHintHostVariable);
+  const std::string any = wanted == nullptr ? "::" : std::string_view(wanted) == "none" ? "" : wanted;
+  if (any.empty() || is_supervised() || (ready && !net::is_loopback(*ready)) ||
+      (api && !net::is_loopback(*api) && config.has_login()))
+    return any;
   if (ready) return ready->host;
   if (!parsed.has("restore") && config.backup_restore.empty()) return "";
-  return api && net::is_loopback(*api) ? api->host : "::";
+  return api && net::is_loopback(*api) ? api->host : any;
 }
 
 // Another node of this machine may have the port. Then this one cannot have a member's address.
@@ -48,7 +52,7 @@ base::Result<std::vector<net::Address>> listen_for_hint(const net::Address& addr
                                                         const std::function<bool()>& is_settled) {
   const auto listener = server::HintListener::open(address);
   const base::Micros end = base::now() + (net::is_loopback(address) ? kHintOnLoopback : kHintOnNetwork);
-  for (Waiting waiting(2 * kHintOnNetwork); listener && base::now() < end && !is_settled();) {
+  for (Waiting waiting(2 * kHintOnNetwork); listener && (*listener)->is_open() && base::now() < end && !is_settled();) {
     if (auto members = (*listener)->wait(base::now() + kHintSlice); !members.empty()) return members;
     HQL_TRY(waiting.pause("a cluster that lists this machine", 0));
   }
@@ -74,6 +78,10 @@ base::Status prepare_first_start(const Parsed& parsed, const node::Config& confi
   HQL_ASSIGN(restored, parsed.has("restore") ? settings_to_restore(parsed.get("restore"))
                                              : base::Result<base::Json>(base::Json()));
   const std::string host = host_for_hints(parsed, config);
+  if (const char* const wanted = std::getenv(kHintHostVariable);
+      wanted != nullptr && host == wanted && !is_own_ip(host))
+    return base::make_error(base::Code::kConfig, std::string(kHintHostVariable) + " \"" + host +
+                                                     "\": expected an IP address of this machine, or none");
   if (!host.empty()) HQL_TRY(server::make_data_dir(data_dir));
   HQL_ASSIGN(turn, take_turn(data_dir, has_node));
   for (Waiting waiting(0); !has_node();) {

@@ -1,7 +1,10 @@
 // See lasting_command.h.
 #include "cli/join/lasting_command.h"
 
+#include <unistd.h>
+
 #include <algorithm>
+#include <cstdlib>
 #include <filesystem>
 #include <set>
 
@@ -23,7 +26,6 @@ bool has_open(const fs::path& process, const fs::path& file) {
   return false;
 }
 
-// With sudo, a variable stands behind that word.
 std::string command_of(const std::string& process, const Command& command, const node::Config& config,
                        const std::string& token) {
   std::string service;
@@ -33,9 +35,10 @@ std::string command_of(const std::string& process, const Command& command, const
   std::vector<std::string_view> own = {"--token",   "--token-file", "--address", "--join",
                                        "--restore", "--restart",    "--ready-fd"};
   if (!config.is_saved("nodes")) own.emplace_back("--config");
-  std::string line = std::string(service.empty() ? "" : "sudo ") + server::kTokenVariable + "=" +
-                     base::shell_word(token) + " hiqlite " + command.name + service +
-                     (command.takes_program ? " --restart" : "");
+  const std::string name = server::kTokenVariable;
+  const bool needs_sudo = !service.empty() && (::geteuid() != 0 || std::getenv("SUDO_USER") != nullptr);
+  std::string line = name + "=" + base::shell_word(token) + (needs_sudo ? " sudo --preserve-env=" + name : "") +
+                     " hiqlite " + command.name + service + (command.takes_program ? " --restart" : "");
   for (const std::string& word : arguments_without(command, words_in_proc(process), own))
     line += " " + base::shell_word(word);
   return line;

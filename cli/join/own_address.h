@@ -9,10 +9,11 @@
 #include "base/text/json.h"
 #include "net/address.h"
 #include "node/config/config.h"
+#include "server/join/token.h"
 
 namespace cli {
 
-inline constexpr std::uint16_t kFirstRaftPort = 8100;
+using server::kFirstRaftPort;
 
 // Whether `host` is an IP address that this machine has now.
 bool is_own_ip(const std::string& host);

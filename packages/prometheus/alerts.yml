@@ -46,6 +46,41 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a backup alarm"
           description: "backup.error in its status says why. See docs/operations/troubleshooting.md#a-backup-fails."
+      - alert: HiqliteBackupBehind
+        expr: max by (job) (hiqlite_warning{kind="backup_behind"}) == 1
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backups of {{ $labels.job }} have stopped, or lag"
+          description: "hiqlite status names the target. See docs/operations/troubleshooting.md#a-backup-fails."
+      - alert: HiqliteMissingLink
+        expr: max by (job) (hiqlite_warning{kind="missing_link"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Two nodes of {{ $labels.job }} do not reach each other"
+          description: "hiqlite status names them. Open their Raft ports."
+      - alert: HiqliteOneCopy
+        expr: max by (job) (hiqlite_warning{kind="one_copy"}) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Only one node of {{ $labels.job }} has the latest writes"
+          description: "Start the other node, or remove it."
+      - alert: HiqliteSettingsDiffer
+        expr: hiqlite_warning{kind="settings_differ"} == 1
+        for: 15m
+        labels: {severity: info}
+        annotations:
+          summary: "{{ $labels.instance }} does not follow the settings of its cluster"
+          description: "hiqlite status names the keys."
+      - alert: HiqliteLessProtection
+        expr: hiqlite_warning{kind="less_protection"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} lacks a protection that the other nodes have"
+          description: "It serves no client, or stores no backup. hiqlite status names the key."
 
   - name: hiqlite-cluster
     rules:

@@ -55,6 +55,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="HiqliteNoBackup", job="none"}', value: 1}
 
+  - name: what every node sees fires once for a cluster, and not for a moment
+    interval: 1m
+    input_series:
+      - {series: 'hiqlite_warning{job="late", instance="a", kind="backup_behind"}', values: 1x20}
+      - {series: 'hiqlite_warning{job="late", instance="b", kind="backup_behind"}', values: 1x20}
+      - {series: 'hiqlite_warning{job="cut", instance="c", kind="missing_link"}', values: 1x20}
+      - {series: 'hiqlite_warning{job="pair", instance="d", kind="one_copy"}', values: 1x20}
+      - {series: 'hiqlite_warning{job="joins", instance="e", kind="one_copy"}', values: 0x18 1 1}
+      - {series: 'hiqlite_warning{job="own", instance="f", kind="settings_differ"}', values: 1x20}
+      - {series: 'hiqlite_warning{job="blank", instance="g", kind="less_protection"}', values: 1x20}
+    promql_expr_test:
+      - expr: *by_job
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="HiqliteBackupBehind", job="late"}', value: 1}
+          - {labels: '{alertname="HiqliteMissingLink", job="cut"}', value: 1}
+          - {labels: '{alertname="HiqliteOneCopy", job="pair"}', value: 1}
+          - {labels: '{alertname="HiqliteSettingsDiffer", job="own"}', value: 1}
+          - {labels: '{alertname="HiqliteLessProtection", job="blank"}', value: 1}
+
   - name: faults of one node
     interval: 1m
     input_series:

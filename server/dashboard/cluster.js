@@ -59,6 +59,15 @@ function verdict(status) {
     return {mood: 'warn', title: 'Clients wait for a restore or an import', text: status.backup.running || 'Nothing can be read or written yet.'};
   const blocked = blocked_writers();
   if (blocked) return {mood: 'warn', title: 'Writers are blocked', text: `A transaction on node ${blocked.node} keeps a write lock. Reads go on.`};
+  const links = (status.missing_links ?? []).map(([one, other]) => `Nodes ${one} and ${other} do not reach each other.`).join(' ');
+  if (links) {
+    const title = status.survives > 0 ? 'Healthy, but links are missing' : 'Healthy, but no further node may fail';
+    return {mood: 'warn', title, text: `${links} Open their Raft ports.`};
+  }
+  if (voters === 1 && status.copies > 1)
+    return {mood: 'good', title: 'Healthy', text: `Two nodes have each write, but only node ${status.leader_id} votes: without it, there is no service.`};
+  if (status.warnings?.some(({kind}) => kind === 'one_copy'))
+    return {mood: 'warn', title: 'Healthy, but with one copy', text: `Only node ${status.leader_id} has the latest writes. Start the other node.`};
   if (voters === 1) return {mood: 'good', title: 'Healthy', text: 'One node alone: without it, there is no service.'};
   if (status.survives === 0)
     return {

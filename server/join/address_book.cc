@@ -1,6 +1,7 @@
 // See address_book.h.
 #include "server/join/address_book.h"
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <utility>
 #include <vector>
@@ -59,6 +60,13 @@ void AddressBook::tick(const node::NodeStatus& status) {
     if (!member.reachable || member.id == status.node_id || !address) continue;
     missing.erase(member.raft_addr);
     present.push_back(*address);
+  }
+  // A first start listens on the default port, whichever port the machine had as a member.
+  for (const std::string& each : std::set<std::string>(missing)) {
+    const auto address = net::parse_address(each, "");
+    const auto shares_host = [&address](const net::Address& other) { return other.host == address->host; };
+    if (address && std::none_of(present.begin(), present.end(), shares_host))
+      missing.insert(net::to_string({address->host, kFirstRaftPort}));
   }
   if (missing.empty() || is_hinting_.exchange(true)) return;
   lane_.post([this, missing, present] {

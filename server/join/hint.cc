@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <array>
+#include <utility>
 
 #include "base/os/descriptors.h"
 #include "base/os/posix_env.h"
@@ -18,6 +19,7 @@ namespace server {
 namespace {
 
 constexpr std::string_view kBlankGreeting = "hiqlite blank\n";
+constexpr char kPortWanted[] = "node";
 constexpr base::Micros kHintSilence = 50 * base::kMillisecond;  // a node that dials speaks sooner
 constexpr base::Micros kHintStepMax = 700 * base::kMillisecond;
 constexpr char kListedFile[] = "server.listed";
@@ -29,9 +31,9 @@ bool is_readable(int fd, base::Micros deadline) {
   return ::poll(&waiting, 1, static_cast<int>((left + base::kMillisecond - 1) / base::kMillisecond)) > 0;
 }
 
-std::vector<net::Address> read_hint(int fd) {
-  if (is_readable(fd, base::now() + kHintSilence)) return {};
-  if (::send(fd, kBlankGreeting.data(), kBlankGreeting.size(), MSG_NOSIGNAL) < 0) return {};
+std::string read_hint(int fd) {
+  if (is_readable(fd, base::now() + kHintSilence)) return "";
+  if (::send(fd, kBlankGreeting.data(), kBlankGreeting.size(), MSG_NOSIGNAL) < 0) return "";
   std::string text;
   for (const base::Micros deadline = base::now() + kHintStepMax;
        text.size() < kHintSizeMax && is_readable(fd, deadline);) {
@@ -39,20 +41,45 @@ std::vector<net::Address> read_hint(int fd) {
     const ssize_t size = ::recv(fd, part.data(), part.size(), MSG_DONTWAIT);
     if (size <= 0) break;
     text.append(part.data(), static_cast<std::size_t>(size));
-    if (const std::size_t end = text.find('\n'); end != std::string::npos) return parse_addresses(text.substr(0, end));
+    if (const std::size_t end = text.find('\n'); end != std::string::npos) return text.substr(0, end);
   }
-  return {};
+  return "";
+}
+
+// Only a process of this machine connects from the address that it calls, or from loopback.
+bool is_local_peer(int fd) {
+  const auto host_by = [fd](auto name_of) {
+    sockaddr_storage name{};
+    socklen_t size = sizeof name;
+    auto* const generic = reinterpret_cast<sockaddr*>(&name);
+    const auto address = net::parse_address(name_of(fd, generic, &size) == 0 ? net::address_text(generic) : "", "");
+    return address ? address->host : "";
+  };
+  const std::string peer = host_by(::getpeername);
+  return !peer.empty() && (peer == host_by(::getsockname) || net::is_loopback(net::Address{peer, 0}));
+}
+
+// Returns when the machine has ended the connection.
+bool tell_blank_machine(const net::Address& to, const std::string& line) {
+  using Io = net::ClientSocket::Io;
+  const auto socket = net::ClientSocket::open_tcp(to, nullptr, base::now() + kHintStepMax);
+  const base::Micros deadline = base::now() + kHintStepMax;
+  base::Bytes greeting(kBlankGreeting.size());
+  if (!socket || (*socket)->read_all(greeting, deadline) != Io::kDone || base::text_of(greeting) != kBlankGreeting ||
+      (*socket)->write_all(base::view_of(line + "\n"), deadline) != Io::kDone)
+    return false;
+  return (*socket)->read_all(greeting, deadline) != Io::kDone;
 }
 
 }  // namespace
 
 bool send_hint(const net::Address& to, const std::vector<net::Address>& members) {
-  using Io = net::ClientSocket::Io;
-  const auto socket = net::ClientSocket::open_tcp(to, nullptr, base::now() + kHintStepMax);
-  const base::Micros deadline = base::now() + kHintStepMax;
-  base::Bytes greeting(kBlankGreeting.size());
-  return socket && (*socket)->read_all(greeting, deadline) == Io::kDone && base::text_of(greeting) == kBlankGreeting &&
-         (*socket)->write_all(base::view_of(to_string(members) + "\n"), deadline) == Io::kDone;
+  return tell_blank_machine(to, to_string(members));
+}
+
+void reclaim_port(const std::string& listen) {
+  if (net::check_listener(listen, "", net::Reach::kAnywhere, net::Port::kGiven)) return;
+  if (const auto address = net::parse_address(listen, "")) tell_blank_machine(*address, kPortWanted);
 }
 
 base::Result<std::unique_ptr<HintListener>> HintListener::open(const net::Address& address) {
@@ -60,18 +87,21 @@ base::Result<std::unique_ptr<HintListener>> HintListener::open(const net::Addres
   return std::unique_ptr<HintListener>(new HintListener(listener.fd));
 }
 
-HintListener::~HintListener() { base::close_tracked(fd_); }
+HintListener::~HintListener() {
+  if (is_open()) base::close_tracked(fd_);
+}
 
 // Each connection ends with a reset. A node that has dialled takes that for an absent peer, and the port is free at once.
-std::vector<net::Address> HintListener::wait(base::Micros deadline) const {
+std::vector<net::Address> HintListener::wait(base::Micros deadline) {
   while (base::now() < deadline && is_readable(fd_, deadline)) {
     const int fd = ::accept4(fd_, nullptr, nullptr, SOCK_CLOEXEC);
     if (fd < 0) continue;
-    std::vector<net::Address> members = read_hint(fd);
+    const std::string line = read_hint(fd);
+    if (line == kPortWanted && is_local_peer(fd)) base::close_tracked(std::exchange(fd_, -1));
     const linger at_once{1, 0};
     ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &at_once, sizeof at_once);
     ::close(fd);
-    if (!members.empty()) return members;
+    if (auto members = parse_addresses(line); !members.empty()) return members;
   }
   return {};
 }

@@ -23,6 +23,8 @@ namespace server {
 inline constexpr char kTokenVariable[] = "HQL_JOIN_TOKEN";
 inline constexpr char kTokenFileVariable[] = "HQL_JOIN_TOKEN_FILE";
 
+inline constexpr std::uint16_t kFirstRaftPort = 8100;
+
 struct JoinToken {
   std::uint32_t id = 0;  // never 0
   std::uint64_t cluster = 0;

@@ -12,6 +12,7 @@
 #include "node/key_values.h"
 #include "raft/status.h"
 #include "server/api/admin/warnings.h"
+#include "server/cluster/settings.h"
 #include "server/service/backup/live_backups.h"
 #include "server/service/service.h"
 #include "server/sql/sql_watch.h"
@@ -61,7 +62,8 @@ Json json_of(const kv::Status& store) {
 Json settings_of(const node::Config& config) {
   Json settings = Json::array();
   for (const node::ConfigRow& row : node::describe(config)) {
-    if (row.value == row.default_value) continue;
+    const bool comes_by_itself = config.is_saved(row.key) && is_cluster_key(row.key) && row.key != "secret_api";
+    if (row.value == row.default_value || comes_by_itself) continue;
     const bool shown = row.type == "boolean" || row.type == "integer" || row.type == "size";
     settings.push_back({{"key", row.key}, {"value", shown ? Json(row.value) : Json(nullptr)}});
   }

@@ -45,7 +45,8 @@ base::Result<Inputs> read_each_input(const node::Config& config) {
   auto backups = read_backup_settings(config);
   if (!backups && !has_saved_backup_key(config)) return backups.error();
   if (!backups) faults.push_back(backups.error());
-  if (!config.api_users.empty()) HQL_TRY(http::parse_users(config.api_users, "api_users"));
+  if (!config.api_users.empty() && config.api_users_file.empty())
+    HQL_TRY(http::parse_users(config.api_users, "api_users"));
   const base::Status folder = config.backup_dir.empty() ? base::ok() : check_writable("backup_dir", config.backup_dir);
   for (const base::Status& each :
        {folder, check_url("s3_url", config.s3_url), check_url("webhook_url", config.webhook_url),

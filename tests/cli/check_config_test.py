@@ -178,6 +178,7 @@ def secrets_kept_apart(workspace):
 
     secrets = {key: SECRET for key, row in rows(node(workspace)).items() if row["type"] == "secret"}
     assert {"secret_raft", "s3_secret", "webhook_secret"} < set(secrets)
+    secrets["api_users"] = "[]"
     secrets |= {"s3_key": "name", "enc_keys": [KEY_1, KEY_2], "enc_key_active": "k2", "webhook_url": f"http://127.0.0.1:{free_ports(1)}/{SECRET}"}
     folder = Path(workspace.path, "credentials")
     for key, value in (secrets | {"log_level": "debug"}).items():

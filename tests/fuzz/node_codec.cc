@@ -85,6 +85,8 @@ void check_frame(ByteView bytes) {
   FUZZ_REQUIRE(frame->body.size() > 1 || node::announced_level(*frame) == node::Level::kBase);
   FUZZ_REQUIRE(node::announced_level(*frame) <= node::Level::kNewest);
   FUZZ_REQUIRE(node::announced_lease_times(*frame).has_value() == (frame->body.size() >= 14));
+  if (const auto standing = node::announced_standing(*frame))
+    FUZZ_REQUIRE(frame->body.size() >= 19 + 8 * standing->connected.size());
   const auto format = node::decode_announcement(*frame);
   FUZZ_REQUIRE(format ? *format >= base::kFormatBase : format.error().code == base::Code::kProtocol);
 }

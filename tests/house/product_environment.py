@@ -23,6 +23,7 @@ for hidden in HIDDEN:
 
 # From 3.12 on, Python warns of a fork beside threads. Hosts do that on purpose, and tests read what they print.
 os.environ["PYTHONWARNINGS"] = "ignore:This process:DeprecationWarning"
+os.environ["HIQLITE_HINT_HOST"] = "127.0.0.1"  # a first start would listen on all interfaces
 
 
 def product_environment():

@@ -9,7 +9,6 @@ import http.client
 import itertools
 import os
 import shutil
-import signal
 import sqlite3
 import subprocess
 import sys
@@ -19,7 +18,7 @@ from pathlib import Path
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent / "cluster"))
 from harness import BUILD, PATIENCE, PATIENCE_MS, host_environment, scenes, wait_until  # noqa: E402
 from harness.http_client import ask  # noqa: E402
-from harness.own_namespaces import own_namespaces  # noqa: E402
+from lan import Network, make_lan  # noqa: E402
 from skips import outside_judge, skip  # noqa: E402
 
 NOBODY, PYTHON, CLIENTS = 65534, "/usr/bin/python3", 3
@@ -78,10 +77,6 @@ listen site
 """
 
 
-def shell(script):
-    subprocess.run(["sh", "-ec", script], check=True)
-
-
 class Host:
     def __init__(self, top, number):
         self.name, self.folder, self.hiqlite = f"host{number}", top / f"host{number}", str(top / "bin" / "hiqlite")
@@ -90,12 +85,8 @@ class Host:
         os.chown(self.folder, NOBODY, NOBODY)
         (self.folder / "notes.py").write_text(SITE)
         (self.folder / "migrate.py").write_text(MIGRATION)
-        self.holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-        self.holder.stdout.readline()
-        inside = f"nsenter -t {self.holder.pid} -n"
-        shell(f"ip link add {self.name} type veth peer name eth0 netns {self.holder.pid}; ip link set {self.name} master lan up;"
-              f"{inside} ip link set lo up; {inside} ip addr add 10.7.0.{number}/24 dev eth0; {inside} ip link set eth0 up")
-        self.as_user = [*inside.split(), "setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
+        self.network = Network(self.name, f"10.7.0.{number}")
+        self.as_user = [*self.network.inside, "setpriv", f"--reuid={NOBODY}", f"--regid={NOBODY}", "--clear-groups"]
 
     def call(self, *words):
         done = subprocess.run([*self.as_user, self.hiqlite, *words], cwd=self.folder, env=host_environment(), capture_output=True, text=True,
@@ -129,12 +120,8 @@ class Host:
         assert self.process.wait(PATIENCE) == 0
 
     def lose(self):
-        shell(f"ip link set {self.name} down")
-        network = os.readlink(f"/proc/{self.holder.pid}/ns/net")
-        for pid in filter(str.isdigit, os.listdir("/proc")):
-            with contextlib.suppress(OSError):
-                if os.readlink(f"/proc/{pid}/ns/net") == network:
-                    os.kill(int(pid), signal.SIGKILL)
+        self.network.plug(False)
+        self.network.kill_processes()
 
 
 class Load:
@@ -171,16 +158,12 @@ def make_network(workspace):
     outside_judge("HAProxy")
     if not shutil.which("haproxy"):
         skip("HAProxy is not installed", wants="scripts/setup outside")
-    try:
-        own_namespaces(network=True)
-    except OSError as error:
-        skip(f"no private namespace: {error}")
+    make_lan()
     top = Path(workspace.path)
     top.chmod(0o755)
     shutil.copytree(Path(BUILD, "lib"), top / "lib", ignore=lambda _, names: [name for name in names if not name.startswith("libhiqlite")])
     (top / "bin").mkdir()
     shutil.copy(Path(BUILD, "bin", "hiqlite"), top / "bin")
-    shell("ip link set lo up; ip link add lan type bridge; ip addr add 10.7.0.254/24 dev lan; ip link set lan up")
     hosts = [Host(top, number) for number in (1, 2, 3, 4)]
     (top / "haproxy.cfg").write_text(HAPROXY + "".join(f"  server host{n} 10.7.0.{n}:8000\n" for n in (1, 2, 3, 4)))
     with open(top / "haproxy.log", "wb") as log:

@@ -188,6 +188,19 @@ TEST(Golden, AnnouncementWithALevel_HasTheSameFormat) {
   EXPECT_EQ(announced_level(parse_frame(*later).value()), Level::kNewest);
 }
 
+TEST(Golden, AnnouncementWithAStanding_HasTheSameFormat) {
+  const Standing standing{.by_token = true, .mirrored = true, .connected = {base::NodeId{2}, base::NodeId{7}}};
+  const LeaseTimes times{500, 600};
+  const base::Bytes bytes =
+      check_golden("announcement_standing_v1", *make_announcement(3, Level::kSettings, {}, times, standing));
+  const auto frame = parse_frame(bytes);
+  ASSERT_TRUE(frame);
+  EXPECT_EQ(announced_standing(*frame), standing);
+  EXPECT_EQ(announced_lease_times(*frame), times);
+  const base::SharedBytes without = make_announcement(3, Level::kHolds, {}, times);
+  EXPECT_EQ(announced_standing(parse_frame(*without).value()), std::nullopt);
+}
+
 TEST(Golden, Forward_IsVersion1) {
   Forward forward{base::Term{2}, kOrigin, 299, 10'000, "app.db", base::copy_of(base::view_of("request")), 1};
   const base::Bytes bytes = check_golden("forward_v1", encode(forward));

@@ -3,6 +3,9 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <bit>
+
 namespace node {
 namespace {
 
@@ -175,6 +178,103 @@ TEST(Membership, RemovedNode_IsForgottenWhenItEntersAgain) {
   const auto entered = plan_change(status, {info(4, 44)});
   ASSERT_TRUE(entered.has_value());
   EXPECT_EQ(entered->next.removed, std::vector<base::NodeId>{base::NodeId{5}});
+}
+
+// A leader whose learners have caught up, came by a token, and are all linked.
+struct Growing {
+  Growing(std::uint64_t voters, std::uint64_t nodes) {
+    status.configuration.voters.clear();
+    for (std::uint64_t id = 1; id <= nodes; ++id) {
+      (id <= voters ? status.configuration.voters : status.configuration.learners).push_back(info(id, 10 + id));
+      connected.push_back(info(id, 10 + id));
+      raft::PeerStatus peer;
+      peer.member = connected.back().member;
+      peer.match = status.commit;
+      peer.recent_active = true;
+      status.peers.push_back(peer);
+      of(id).by_token = true;
+      for (std::uint64_t other = 1; other <= nodes; ++other) of(id).connected.emplace(other);
+    }
+  }
+  Standing& of(std::uint64_t id) { return standings[base::NodeId{id}]; }
+  [[nodiscard]] std::size_t voters_next() const {
+    const auto change = plan_change(status, connected, standings);
+    return (change ? change->next : status.configuration).voters.size();
+  }
+
+  raft::Status status = leading();
+  std::vector<raft::MemberInfo> connected;
+  Standings standings;
+};
+
+TEST(Membership, SecondNodeByToken_VotesOnlyByOrder) {
+  Growing two(1, 2);
+  EXPECT_EQ(two.voters_next(), 1U);
+  const auto ordered = plan_order(two.status, {MemberAct::kPromote, base::NodeId{2}, "", "", false}, kAll);
+  ASSERT_TRUE(ordered.has_value() && ordered->has_value());
+  EXPECT_EQ((**ordered).next.voters.size(), 2U);
+  two.of(2).by_token = false;
+  EXPECT_EQ(two.voters_next(), 2U);
+}
+
+TEST(Membership, TwoNodesByToken_VoteTogetherIfBothAreSafe) {
+  EXPECT_EQ(Growing(1, 3).voters_next(), 3U);
+  Growing on_trial(1, 3);
+  on_trial.of(3).on_trial = true;
+  EXPECT_EQ(on_trial.voters_next(), 1U);
+  Growing firewalled(1, 3);
+  firewalled.of(2).connected.erase(base::NodeId{3});
+  EXPECT_EQ(firewalled.voters_next(), 1U);
+}
+
+TEST(Membership, FurtherNodeByToken_NeedsLinksToTheConnectedVoters) {
+  Growing four(3, 4);
+  EXPECT_EQ(four.voters_next(), 4U);
+  four.of(4).connected.erase(base::NodeId{2});
+  EXPECT_EQ(four.voters_next(), 3U);
+  four.connected.erase(four.connected.begin() + 1);  // node 2 is down
+  EXPECT_EQ(four.voters_next(), 4U);
+}
+
+TEST(Membership, ReplacementOnTrial_TakesItsPlaceAtOnce) {
+  Growing three(2, 3);
+  three.status.configuration.voters.push_back(info(3, 99));
+  three.of(3).on_trial = true;
+  const auto change = plan_change(three.status, three.connected, three.standings);
+  ASSERT_TRUE(change.has_value());
+  EXPECT_TRUE(change->next.is_voter(info(3, 13).member));
+}
+
+// For each graph of five nodes: if the count promises `n` losses, then after any `n` losses three nodes that are all linked remain.
+TEST(Standing, DiscountedNodes_NeverPromiseTooMuch) {
+  constexpr unsigned kNodes = 5;
+  std::vector<Link> links;
+  for (std::uint64_t one = 0; one < kNodes; ++one)
+    for (std::uint64_t other = one + 1; other < kNodes; ++other) links.emplace_back(one, other);
+  for (unsigned graph = 0; graph < 1U << links.size(); ++graph) {
+    std::vector<Link> missing;
+    for (std::size_t i = 0; i < links.size(); ++i)
+      if ((graph >> i & 1) != 0) missing.push_back(links[i]);
+    const auto is_clique = [&missing](unsigned nodes) {
+      return std::none_of(missing.begin(), missing.end(), [nodes](const Link& link) {
+        return (nodes >> link.first.value & nodes >> link.second.value & 1) != 0;
+      });
+    };
+    const int promised = 2 - static_cast<int>(nodes_to_discount(missing));
+    EXPECT_EQ(promised == 2, graph == 0);
+    for (unsigned lost = 0; lost < 1U << kNodes; ++lost) {
+      bool has_majority = std::popcount(lost) > promised;
+      for (unsigned nodes = 0; nodes < 1U << kNodes; ++nodes)
+        has_majority = has_majority || ((nodes & lost) == 0 && std::popcount(nodes) == 3 && is_clique(nodes));
+      EXPECT_TRUE(has_majority) << graph << " without " << lost;
+    }
+  }
+}
+
+TEST(Standing, NodeOfAnEarlierRelease_CountsAsLinkedUnlessAnotherDeniesIt) {
+  const std::set<base::NodeId> all = {base::NodeId{1}, base::NodeId{2}, base::NodeId{3}};
+  const Standings standings = {{base::NodeId{1}, {.connected = {base::NodeId{2}}}}};
+  EXPECT_EQ(missing_links(standings, all), (std::vector<Link>{{base::NodeId{1}, base::NodeId{3}}}));
 }
 
 }  // namespace

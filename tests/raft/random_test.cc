@@ -122,6 +122,8 @@ class Schedule {
       if (!node.core) restart(node);
     } else if (dice < 971) {
       if (Node* leader = any_leader()) change(*leader);
+      for (auto& [who, each] : cluster_.nodes)
+        if (each.core) each.core->set_mirrors({node.member});
     } else if (dice < 973) {
       if (Node* leader = any_leader())
         (void)leader->core->transfer(random_.chance(1, 2) ? Member{} : node.member).has_value();

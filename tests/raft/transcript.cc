@@ -10,6 +10,7 @@
 //   change N voters=... [learners=...]      | floor N index | install N from M [index] | plan N from M | fail N
 //   takeover N                              the operator's word for a lost majority
 //   caught_up N                             prints Core::caught_up()
+//   mirror N M | mirrored N                 makes learner M the mirror of N; prints Status::mirrored
 //   waits N M index                         tells leader N that somebody on M waits for that entry
 //   slow N | fast N | persist N [count]     disk: jobs wait | complete at once | complete some
 //   deliver [N>M] [count]                   all until quiet, or only those of one link (count: so many of them)
@@ -337,6 +338,10 @@ class Transcript {
       core(words).take_over(info(parse_member(words.plain.at(1))));
     else if (command == "waits")
       core(words).waits_for(parse_member(words.plain.at(2)), Index(number(3, 0)));
+    else if (command == "mirror")
+      core(words).set_mirrors({parse_member(words.plain.at(2))});
+    else if (command == "mirrored")
+      out_ << words.plain[1] << (core(words).status().mirrored ? ": mirrored\n" : ": not mirrored\n");
     else if (command == "caught_up")
       out_ << words.plain[1] << (core(words).caught_up() ? ": caught up\n" : ": not caught up\n");
     else if (command == "floor")

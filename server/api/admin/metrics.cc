@@ -138,9 +138,12 @@ void add_members(Page& page, const node::NodeStatus& status) {
 // Only the warnings about this node, so that an alert fires once, with the right instance. Then the values behind them.
 void add_warnings(Page& page, const Readings& readings, const std::vector<Warning>& warnings) {
   const node::NodeStatus& status = readings.status;
-  page.gauge("warning", "1 while the status has a warning of that kind about this node.");
+  page.gauge("warning",
+             "1 while the status has a warning of that kind about this node; backup_behind: about any node.");
   for (const std::string& kind : Warnings::kinds()) {
-    const auto fits = [&](const Warning& each) { return each.node == status.node_id && each.kind == kind; };
+    const auto fits = [&](const Warning& each) {
+      return each.kind == kind && (each.node == status.node_id || kind == kBackupBehind);
+    };
     page.count(std::any_of(warnings.begin(), warnings.end(), fits) ? 1 : 0, {{"kind", kind}});
   }
   page.gauge("log_sync_seconds", "Median time of the last syncs of the Raft log; 0: too few in two minutes.");

@@ -153,6 +153,7 @@ WITHOUT_ROW = {
     "the entry points call them for every cell": "hql_start hql_remote hql_consistency hql_last_error",
     "they change the process that all cells share; see processes/": "hql_stop hql_default_vfs",
     "they change the cluster that all cells share; see members/": "hql_member_add hql_member_remove hql_member_demote hql_transfer_leader",
+    "they concern the settings that all cells share; see members/test_settings.py": "hql_config_set hql_config_unset hql_config_get",
     "it would turn the lag of other cells into a snapshot transfer; see storage/test_compact.py": "hql_compact",
     "they work on the databases of all cells, for as long as that takes; see backup/": "hql_backup hql_backup_verify hql_backup_delete hql_restore",
     "it needs the running statement of another caller; see sql/test_activity.py": "hql_cancel",

@@ -37,18 +37,18 @@ class Folder:
         self.data_dir, self.log_path = os.path.join(self.path, "hiqlite-data"), self.path + ".log"
         port = free_ports(1)
         self.address, self.api = f"127.0.0.1:{port}", f"127.0.0.1:{port + 100}"
-        self.process = None
+        self.process, self.program = None, os.path.abspath(BIN)
 
-    def call(self, *words, code=0, **variables):
-        """`code` None: any but 0."""
-        done = subprocess.run([os.path.abspath(BIN), *words], cwd=self.path, env=host_environment(**variables), stdin=subprocess.DEVNULL,
+    def call(self, *words, code=0, text="", **variables):
+        """`code` None: any but 0. `code` ...: any."""
+        done = subprocess.run([self.program, *words], cwd=self.path, env=host_environment(**variables), input=text,
                               capture_output=True, text=True, timeout=2 * PATIENCE, check=False)
-        assert done.returncode != 0 if code is None else done.returncode == code, f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
+        assert done.returncode != 0 if code is None else code in (done.returncode, ...), f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
         return done
 
     def start(self, *words, **variables):
         with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen([os.path.abspath(BIN), *words], cwd=self.path, env=host_environment(**variables), text=True,
+            self.process = subprocess.Popen([self.program, *words], cwd=self.path, env=host_environment(**variables), text=True,
                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
         Server.started.append(self.process)
         return self
@@ -77,6 +77,13 @@ class Folder:
             return [(each["id"], each["role"], each["reachable"]) for each in status["members"]] == [(id_, "voter", True) for id_ in ids]
         wait_until(are_voters, f"the voters {ids}")
         self.wait("complete")
+
+    def wait_for_copies(self, count):
+        wait_until(lambda: (self.status() or {}).get("copies") == count, f"{count} copies")
+        return self.wait("complete")
+
+    def warnings(self, kind):
+        return [each["text"] for each in self.status()["warnings"] if each["kind"] == kind]
 
     def status(self):
         return status_of(self.data_dir, PATIENCE)
