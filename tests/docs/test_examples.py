@@ -18,7 +18,8 @@ QUICKSTART = Page("docs/quickstart.md")
 README = Page("README.md")
 HTTP, SQL = Page("docs/reference/http.md"), Page("docs/reference/sql.md")
 # tests/cluster/processes/test_frameworks.py runs python.md, under gunicorn.
-GUIDES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "guides").glob("*.md")) if path.stem != "python"}
+RUN_ELSEWHERE = ("python", "grow")
+GUIDES = {path.stem: Page(path.relative_to(ROOT)) for path in sorted((ROOT / "docs" / "guides").glob("*.md")) if path.stem not in RUN_ELSEWHERE}
 SQL_GUIDES = [GUIDES[name].take() for name in ("transactions", "read-consistency", "caches-locks-messages", "kv", "migrations")]
 LANGUAGES, PROCESSES, REMOTE_CLIENTS, FROM_LIBSQL = (GUIDES[name].take() for name in ("languages", "processes", "remote-clients", "from-libsql"))
 

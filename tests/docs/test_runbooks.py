@@ -8,6 +8,7 @@ import shutil
 import ssl
 
 import machines
+import test_grown_runbooks
 from machines import PAGES, Deployment
 from manual import ROOT, take_as_written
 
@@ -275,10 +276,11 @@ def disk_full(workspace):
 def no_block_is_left_out(_):
     take_as_written(globals())
     take_as_written(vars(machines))
+    take_as_written(vars(test_grown_runbooks))
     PAGES["upgrade"].take("Rolling upgrade")  # tests/cluster/members/test_upgrade.py runs it
     (setting,) = PAGES["upgrade"].take("Keep the way back open")
     assert setting.text.strip() == "format_max = 2"  # tests/cluster/members/test_upgrade_reads.py runs with it
-    assert not (left := [name for page in PAGES.values() for name in page.left_out()]), left
+    assert not (left := [name for page in (*PAGES.values(), test_grown_runbooks.GROW) for name in page.left_out()]), left
 
 
 def every_disaster_has_commands(_):

@@ -3,11 +3,12 @@ import base64
 import json
 import os
 import re
+import shlex
 import socket
 import struct
 import threading
 
-from booted_system import UNIT, System
+from booted_system import LOG, UNIT, System
 from sandbox import CHECKOUT, USER, isolated
 
 # isort: split
@@ -115,4 +116,42 @@ def restart_in_place(workspace):
         assert system.show("Result") == "success"
 
 
-SCENES = scenes(*prepared(s3.program, *isolated(unit_is_valid, credentials_and_backups, folder_outside_the_list, restart_in_place)), outside=True)
+def launcher_installs_its_own_unit(workspace):
+    """Its words and variables reach the program as they were typed, also after a reboot."""
+    system, word = System(workspace), """a "b" 'c' $HOME %h \\n"""
+    (system.units / "multi-user.target").write_text("[Unit]\n")
+    (system.units / "default.target").write_text("[Unit]\nWants=multi-user.target\n")
+    system.drop_in("log", LOG, "site")
+    program = ('sqlite3 app.db "CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1)";'
+               'echo "$(id -un) $0|$KEPT|$HQL_JOIN_TOKEN" >>runs; exec sleep inf')
+    command = shlex.join(["env", f"KEPT={word}", "hiqlite", "run", "--install-service", "site", "--service-user", "hiqlite", "--keep-env", "KEPT",
+                          "--db", "app.db", "--", "bash", "-c", program, word])
+    runs = system.root / "srv/my site/runs"
+
+    def typed(line, check=True):
+        return system.sh(f"unset HQL_CONFIG; cd '/srv/my site'; {line}", check)
+
+    def wait_for_runs(count):
+        wait_until(lambda: runs.exists() and runs.read_text() == f"hiqlite {word}|{word}|\n" * count, f"run {count} of the program")
+
+    with system:
+        system.sh("install -d -o hiqlite '/srv/my site'")
+        assert "is another service" in typed(command.replace("-service site", "-service hiqlite"), check=False).stderr
+        typed(command)
+        wait_for_runs(1)
+        lasting = typed("hiqlite token --lasting --address 127.0.0.1").stdout.strip()
+        typed(f"export KEPT={shlex.quote(word)}; {lasting}")
+        wait_for_runs(2)
+        assert "hql1." not in (system.units / "site.service").read_text() and (system.units / "site.env").stat().st_mode & 0o77 == 0
+        assert typed("SYSTEMD_UNIT_PATH=/etc/systemd/system systemd-analyze verify --man=no site.service").stderr == ""
+        launcher = system.show("MainPID", "site")
+        system.sh("pkill -x sleep")
+        wait_for_runs(3)
+        assert system.show("MainPID", "site") == launcher
+    with system:
+        wait_for_runs(4)
+        assert typed("hiqlite exec --db app.db 'SELECT count(*) FROM t'").stdout == "4\n"
+
+
+SCENES = scenes(*prepared(s3.program, *isolated(unit_is_valid, credentials_and_backups, folder_outside_the_list, restart_in_place,
+                                                launcher_installs_its_own_unit)), outside=True)

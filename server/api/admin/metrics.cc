@@ -304,11 +304,12 @@ void add_backups(Page& page, const BackupHealth& backups) {
     page.add(static_cast<double>(each.restorable_at) / base::kSecond, {{"target", each.name}});
   if (std::any_of(targets.begin(), targets.end(), [](const TargetHealth& each) { return each.lag.has_value(); }))
     page.gauge("backup_restorable_lag_seconds",
-               "Age of the oldest commit that a restore would lack (RPO); 0: none. On the leader only.");
+               "Age of the oldest commit that a restore would lack (RPO); 0: none. On the node that stores the log.");
   for (const TargetHealth& each : targets)
     if (each.lag) page.add(static_cast<double>(*each.lag) / base::kSecond, {{"target", each.name}});
   if (!backups.log_lag) return;
-  page.gauge("backup_log_lag_seconds", "Time since continuous backup last had the entire log. On the leader only.");
+  page.gauge("backup_log_lag_seconds",
+             "Time since continuous backup last had the entire log. On a node that stores the log.");
   page.add(static_cast<double>(*backups.log_lag) / base::kSecond);
 }
 

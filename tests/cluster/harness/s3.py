@@ -44,7 +44,8 @@ class S3:
 
     key, secret = "a-key-for-tests", "a-secret-for-tests-0123456789"
 
-    def __init__(self, workspace, lock_days=0):
+    def __init__(self, workspace, lock_days=0, host="127.0.0.1"):
+        """`host` "": all interfaces, for a test that has its own network."""
         skip_without_s3()
         self.port = free_ports(1)
         root, users = os.path.join(workspace.path, "s3"), os.path.join(workspace.path, "s3-users")
@@ -52,7 +53,7 @@ class S3:
         os.makedirs(users)
         self.folder = os.path.join(root, BUCKET)
         # Only with a folder for users does it answer an unknown key as S3 does.
-        words = [program(), "--port", f"127.0.0.1:{self.port}", "--keep-alive", "--iam-dir", users, "posix"]
+        words = [program(), "--port", f"{host}:{self.port}", "--keep-alive", "--iam-dir", users, "posix"]
         if lock_days:
             os.makedirs(root + "-versions")
             words += ["--versioning-dir", root + "-versions"]
