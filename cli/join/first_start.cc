@@ -38,7 +38,7 @@ std::string host_for_hints(const Parsed& parsed, const node::Config& config) {
   const auto ready = net::parse_address(parsed.get("ready-addr"), "");
   const auto api = net::parse_address(config.listen_addr_api, "");
   const char* const wanted = std::getenv(kHintHostVariable);
-  const std::string any = wanted == nullptr ? "::" : std::string_view(wanted) == "none" ? "" : wanted;
+  std::string any = wanted == nullptr ? "::" : std::string_view(wanted) == "none" ? "" : wanted;
   if (any.empty() || is_supervised() || (ready && !net::is_loopback(*ready)) ||
       (api && !net::is_loopback(*api) && config.has_login()))
     return any;

@@ -46,6 +46,11 @@ bool is_secret_value(const node::ConfigKey& key, const std::string& value) {
   return !value.empty() && (std::string_view(key.type) == "secret" || name == "enc_keys");
 }
 
+base::Error refuse_secret_word(const std::string& key) {
+  return base::make_error(Code::kArgument, key + " is a secret, and `ps` shows a command line; write " + key +
+                                               "=- and give it on standard input, or use --file. Nothing was changed");
+}
+
 base::Result<Json> changes_of_words(std::vector<std::string> words) {
   if (words.size() == 2 && words[0].find('=') == std::string::npos) words = {words[0] + "=" + words[1]};
   Json changes = Json::object();
@@ -56,10 +61,7 @@ base::Result<Json> changes_of_words(std::vector<std::string> words) {
     const std::string key = word.substr(0, equals);
     const std::string value = word.substr(equals + 1);
     HQL_TRY(server::check_cluster_key(key));
-    if (value != "-" && is_secret_value(*node::find_config_key(key), value))
-      return base::make_error(Code::kArgument,
-                              key + " is a secret, and `ps` shows a command line; write " + key +
-                                  "=- and give it on standard input, or use --file. Nothing was changed");
+    if (value != "-" && is_secret_value(*node::find_config_key(key), value)) return refuse_secret_word(key);
     if (value == "-" && std::exchange(has_read, true) && ::isatty(STDIN_FILENO) == 0)
       return base::make_error(Code::kArgument,
                               "only one value can come from a pipe; put several secrets into a --file");
@@ -156,7 +158,9 @@ base::Result<Json> read_settings_file(const std::string& path) {
   std::ifstream file(path);
   if (path != "-" && !file) return base::make_error(Code::kConfig, "cannot read " + path);
   HQL_ASSIGN(text, read_all(path == "-" ? std::cin : file, path));
-  return server::read_settings_text(text, path);
+  HQL_ASSIGN(values, server::read_settings_text(text, path));
+  if (values.empty()) return base::make_error(Code::kConfig, path + " has no key; a failed export leaves such a file");
+  return std::move(values);
 }
 
 base::Status change_cluster_settings(const node::Config& config, const Json& request, long timeout_ms) {

@@ -82,7 +82,7 @@ void LiveSecrets::follow(const node::Config& live, bool sets_password) {
   record_protection(config_);
 }
 
-void LiveSecrets::set_closure(http::Closure closure) {
+void LiveSecrets::set_closure(const http::Closure& closure) {
   const base::MutexLock lock(state_mutex_);
   if (std::exchange(closure_, closure) != closure) publish();
 }

@@ -51,7 +51,7 @@ class LiveSecrets {
 
   // The settings of the cluster have changed. `sets_password`: they have secret_api, and no local key wins over it.
   void follow(const node::Config& live, bool sets_password);
-  void set_closure(http::Closure closure);
+  void set_closure(const http::Closure& closure);
   // `lane` must end before this object does.
   void watch(base::Lane& lane, Hooks hooks);
   // Takes what the files have now.
