@@ -93,18 +93,23 @@ Result<Json> wait_complete(const node::Config& config, const std::string& wanted
                            GetStatus get_status) {
   for (;;) {
     HQL_ASSIGN(status, wait_healthy(config, deadline, get_status));
-    if (status.value("complete", status.value("redundant", false))) {  // an older node has only the second field
+    const bool is_complete =
+        status.value("complete", status.value("redundant", false));  // an older node has only the second field
+    if (is_complete && (wanted != "survives" || status.value("survives", 0) > 0)) {
       // Waiting longer would not help, and scripts use this word with one and two voters too.
       if (wanted == "redundant" && status.value("survives", 0) == 0)
         std::fprintf(
             stderr,
             "hiqlite status: warning: every voter is up, but the cluster survives no failure: it has %s of the "
-            "3 voters that this needs; add voters, or use --wait complete\n",
+            "3 voters that this needs; add voters, or use --wait complete. --wait survives waits for them\n",
             shown(status["quorum"]["voters"]).c_str());
       return status;
     }
     if (client::ms_until(deadline) == 0)
-      return base::make_error(base::Code::kTimeout, "the cluster is not " + wanted + " yet: " + not_complete(status));
+      return base::make_error(
+          base::Code::kTimeout,
+          (wanted == "survives" ? "the cluster survives no failure" : "the cluster is not " + wanted) +
+              " yet: " + (is_complete ? "it has fewer than 3 voters" : not_complete(status)));
     ::poll(nullptr, 0, kAskAgainMs);
   }
 }
@@ -337,9 +342,10 @@ int run_status(const Parsed& parsed) {
   Result<Json> reply = Json();
   if (parsed.has("wait")) {
     const std::string wanted = parsed.get("wait");
-    if (wanted != "healthy" && wanted != "complete" && wanted != "redundant")
-      return usage_error(*parsed.command,
-                         "--wait \"" + wanted + "\": expected \"healthy\", \"complete\" or \"redundant\"");
+    if (wanted != "healthy" && wanted != "complete" && wanted != "redundant" && wanted != "survives")
+      return usage_error(
+          *parsed.command,
+          "--wait \"" + wanted + "\": expected \"healthy\", \"complete\" or \"redundant\", or \"survives\"");
     const base::Micros deadline = deadline_in(timeout);
     reply = wanted == "healthy" ? wait_healthy(*config, deadline, get_status)
                                 : wait_complete(*config, wanted, deadline, get_status);

@@ -202,7 +202,7 @@ void StatusBoard::count_losses(NodeStatus& next, const raft::Status& raft) const
   const std::size_t unlinked = nodes_to_discount(missing_links(standings, voters_reached));
   if (complete > next.voters_needed + unlinked) next.survives = complete - unlinked - next.voters_needed;
   const auto leader = standings.find(raft.leader.id);
-  const bool mirrored = leader != standings.end() && leader->second.mirrored;
+  const bool mirrored = next.voters == 1 && leader != standings.end() && leader->second.mirrored;
   next.copies = complete + (mirrored ? 1 : 0);
   const std::vector<NodeAddress>& nodes = site_.config.nodes;
   const std::vector<raft::MemberInfo>& learners = raft.configuration.learners;

@@ -6,8 +6,8 @@
 namespace server {
 namespace {
 
-// A new holder writes its kind a moment after it has the lock.
-constexpr base::Micros kKindKnownAfter = 200 * base::kMillisecond;
+// A new holder writes its process id a moment after it has the lock, and the refusal names that id.
+constexpr base::Micros kNameKnownAfter = 200 * base::kMillisecond;
 constexpr base::Micros kOlderEndMax = 60 * base::kSecond;
 
 }  // namespace
@@ -29,7 +29,7 @@ Ownership::Step Ownership::next(const OwnershipLook& look) {
     case Holder::kTemporary:
       return Step::kWait;
     case Holder::kLasting:
-      return held_for < kKindKnownAfter ? Step::kWait : Step::kRefuse;
+      return held_for < kNameKnownAfter ? Step::kWait : Step::kRefuse;
     case Holder::kOlderReplacement:
       if (!std::exchange(has_signalled_, true)) return Step::kSignal;
       [[fallthrough]];

@@ -3,6 +3,7 @@
 
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <nlohmann/json.hpp>
 
@@ -33,13 +34,22 @@ bool is_supervised() {
                                   : std::getenv("INVOCATION_ID") != nullptr && ::getppid() == 1);
 }
 
+// An operator types on a remote machine, or the program is told to listen on all interfaces.
+bool looks_like_server(const Parsed& parsed) {
+  const auto names_all_interfaces = [](const std::string& word) {
+    return word.find("0.0.0.0") != std::string::npos || word.find("[::]") != std::string::npos;
+  };
+  return (std::getenv("SSH_CONNECTION") != nullptr && ::isatty(STDIN_FILENO) != 0) ||
+         std::any_of(parsed.words.begin(), parsed.words.end(), names_all_interfaces);
+}
+
 // Empty: the machine serves nobody, as a laptop, so it opens no port and does not wait.
 std::string host_for_hints(const Parsed& parsed, const node::Config& config) {
   const auto ready = net::parse_address(parsed.get("ready-addr"), "");
   const auto api = net::parse_address(config.listen_addr_api, "");
   const char* const wanted = std::getenv(kHintHostVariable);
   std::string any = wanted == nullptr ? "::" : std::string_view(wanted) == "none" ? "" : wanted;
-  if (any.empty() || is_supervised() || (ready && !net::is_loopback(*ready)) ||
+  if (any.empty() || is_supervised() || looks_like_server(parsed) || (ready && !net::is_loopback(*ready)) ||
       (api && !net::is_loopback(*api) && config.has_login()))
     return any;
   if (ready) return ready->host;
@@ -52,9 +62,10 @@ base::Result<std::vector<net::Address>> listen_for_hint(const net::Address& addr
                                                         const std::function<bool()>& is_settled) {
   const auto listener = server::HintListener::open(address);
   const base::Micros end = base::now() + (net::is_loopback(address) ? kHintOnLoopback : kHintOnNetwork);
-  for (Waiting waiting(2 * kHintOnNetwork); listener && (*listener)->is_open() && base::now() < end && !is_settled();) {
+  for (Waiting waiting(::isatty(STDERR_FILENO) != 0 ? 0 : 2 * kHintOnNetwork);
+       listener && (*listener)->is_open() && base::now() < end && !is_settled();) {
     if (auto members = (*listener)->wait(base::now() + kHintSlice); !members.empty()) return members;
-    HQL_TRY(waiting.pause("a cluster that lists this machine", 0));
+    HQL_TRY(waiting.pause("a few seconds, in case a cluster lists this machine", 0));
   }
   return std::vector<net::Address>();
 }
@@ -72,9 +83,11 @@ base::Result<base::Json> settings_to_restore(const std::string& path) {
 base::Status prepare_first_start(const Parsed& parsed, const node::Config& config) {
   const std::string& data_dir = config.data_dir;
   const auto has_node = [&] { return ::access((data_dir + "/id").c_str(), F_OK) == 0 || !server::is_vacant(data_dir); };
-  if (has_node() && parsed.has("restore") && !config.is_saved("backup_restore"))
+  if (has_node() && !parsed.has("restore")) return {};
+  if (has_node() && !config.is_saved("backup_restore")) {
     tell_user("--restore is not used: " + data_dir + " has a node already");
-  if (has_node()) return {};
+    return {};
+  }
   HQL_ASSIGN(restored, parsed.has("restore") ? settings_to_restore(parsed.get("restore"))
                                              : base::Result<base::Json>(base::Json()));
   const std::string host = host_for_hints(parsed, config);
@@ -82,7 +95,7 @@ base::Status prepare_first_start(const Parsed& parsed, const node::Config& confi
       wanted != nullptr && host == wanted && !is_own_ip(host))
     return base::make_error(base::Code::kConfig, std::string(kHintHostVariable) + " \"" + host +
                                                      "\": expected an IP address of this machine, or none");
-  if (!host.empty()) HQL_TRY(server::make_data_dir(data_dir));
+  if (!host.empty() || parsed.has("restore")) HQL_TRY(server::make_data_dir(data_dir));
   HQL_ASSIGN(turn, take_turn(data_dir, has_node));
   for (Waiting waiting(0); !has_node();) {
     if (const base::Status free = server::check_not_listed(data_dir); !free) {
@@ -93,9 +106,14 @@ base::Status prepare_first_start(const Parsed& parsed, const node::Config& confi
     if (members.empty()) break;
     HQL_TRY(server::mark_listed(data_dir, members));
   }
-  if (!parsed.has("restore") || has_node()) return {};
+  if (!parsed.has("restore") || !server::is_vacant(data_dir)) return {};
+  // The restore of an earlier start may have failed for a key that the file now corrects.
   return server::edit_saved_settings(data_dir, [&](base::Json& saved) {
-    server::save_settings(saved, restored, server::next_settings_version(0));
+    if (has_node() && (!saved.contains("backup_restore") || server::settings_in(saved) == restored)) return;
+    const base::Json version = saved[server::kSavedVersion];
+    server::save_settings(
+        saved, restored,
+        server::next_settings_version(version.is_number_unsigned() ? version.get<std::uint64_t>() : 0));
     saved["backup_restore"] = "latest";
   });
 }

@@ -219,10 +219,11 @@ base::Status check_token_text(const Parsed& parsed) {
 bool has_joined(const node::Config& config) {
   if (!config.is_saved("nodes")) return config.listens() && has_file(config, "id");
   const auto saved = server::read_saved_settings(config.data_dir);
-  const auto databases = node::own_files(base::posix_env(), config.data_dir, "db");
   const bool is_joining = saved && (saved->contains(server::kSavedJoining) || !has_file(config, "id"));
-  return !is_joining || cluster_of(base::posix_env(), config.data_dir) != 0 || !databases || !databases->empty() ||
-         !server::is_vacant(config.data_dir);
+  if (!is_joining || cluster_of(base::posix_env(), config.data_dir) != 0 || !server::is_vacant(config.data_dir))
+    return true;
+  const auto databases = node::own_files(base::posix_env(), config.data_dir, "db");
+  return !databases || !databases->empty();
 }
 
 base::Status join_by_token(const Parsed& parsed, const node::Config& config, const std::vector<net::Address>& members) {

@@ -44,8 +44,9 @@ base::Result<Addresses> addresses_of_join(const Parsed& parsed, const node::Conf
 std::string host_towards_members(const node::Config& config, Addresses members) {
   auto saved = server::read_saved_settings(config.data_dir);
   if (!saved || !(*saved)["secret_raft"].is_string()) return "";
-  for (const std::string& each : config.join)
-    if (const auto address = net::parse_address(each, "")) members.push_back(*address);
+  for (const base::Json& each : (*saved)["join"])
+    if (const auto address = net::parse_address(each.is_string() ? each.get<std::string>() : "", ""))
+      members.push_back(*address);
   for (const net::Address& member : members) {
     const auto call = net::Call::open(member, 0, {(*saved)["secret_raft"].get<std::string>()});
     if (const auto host = call ? call->own_host() : call.error()) return *host;
@@ -93,6 +94,18 @@ base::Status restart_joined(const Parsed& parsed, const node::Config& config, co
 }
 
 }  // namespace
+
+void AddressWatch::tick(const node::Config& config) {
+  if (!config.is_saved("nodes") || !config.listen_addr_raft.empty()) return;
+  const auto own = net::parse_address(config.self()->raft_addr, "");
+  if (!own || is_own_ip(own->host)) present_at_ = base::now();
+  if (base::now() < present_at_ + kAddressLateMax) return;
+  const std::string host = host_towards_members(config, {});
+  const base::Status moved =
+      host.empty() || host == own->host ? base::ok() : move_saved_address(config, host, Move::kAllowed);
+  if (!moved) tell_user("warning: " + moved.error().message);
+  present_at_ = base::now();
+}
 
 base::Status find_node_place(const Parsed& parsed) {
   if (parsed.has("while-used")) return {};

@@ -5,6 +5,7 @@
 //   has joined           waits for its address, or moves     the same
 #pragma once
 
+#include "base/os/posix_env.h"
 #include "base/result.h"
 #include "cli/command.h"
 
@@ -12,5 +13,14 @@ namespace cli {
 
 // kRefused, kAuth: the token is revoked, expired or wrong. kConfig, kArgument, kAddress. kStopped: a signal has ended a wait.
 base::Status find_node_place(const Parsed& parsed);
+
+// For a server that runs: saves the machine's new address when the old one has been gone for a while. The server then restarts its node.
+class AddressWatch {
+ public:
+  void tick(const node::Config& config);
+
+ private:
+  base::Micros present_at_ = base::now();
+};
 
 }  // namespace cli

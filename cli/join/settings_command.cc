@@ -1,4 +1,5 @@
 // hiqlite config: sets, shows, removes and exports the settings of the cluster (docs/guides/grow.md).
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -85,6 +86,10 @@ base::Status set_settings(const Parsed& parsed, const node::Config& config, cons
     concerns_backups = concerns_backups || server::is_backup_key(key);
     if (config.given(key) && !config.is_saved(key)) own += (own.empty() ? "" : ", ") + key;
   }
+  if (const auto status = rpc::brief_status(asker(config, timeout_ms)))
+    for (const Json& id : status->value("missing", Json::array()))
+      tell_user("warning: node " + base::dump_json(id) +
+                " is not connected. If it runs, it keeps its former settings and logins until it is");
   if (!own.empty())
     tell_user("warning: the configuration or the environment here has " + own + " too, and wins on this node");
   tell_user("the cluster has the new settings" +
@@ -124,6 +129,8 @@ base::Status export_settings(const node::Config& config, long timeout_ms) {
   for (const auto& [key, value] : values.items())
     text +=
         key + " = " + (value.is_string() ? node::toml_string(value.get<std::string>()) : base::dump_json(value)) + "\n";
+  if (struct stat file{}; ::fstat(STDOUT_FILENO, &file) == 0 && S_ISREG(file.st_mode))
+    ::fchmod(STDOUT_FILENO, file.st_mode & S_IRWXU);
   if (std::fputs(text.c_str(), stdout) < 0 || std::fflush(stdout) != 0)
     return base::make_error(Code::kIo, "cannot write to standard output");
   return {};
@@ -139,8 +146,13 @@ base::Status run_action(const Parsed& parsed, const node::Config& config) {
   if (action == "export" && words.empty()) return export_settings(config, timeout_ms);
   Json changes = Json::object();
   if (action == "unset") {
-    for (const std::string& key : words) changes[key] = nullptr;
-    return set_settings(parsed, config, changes, timeout_ms);
+    HQL_ASSIGN(shown, ask_settings(config, timeout_ms));
+    for (const std::string& key : words) {
+      HQL_TRY(server::check_cluster_key(key));
+      if (shown.contains(key)) changes[key] = nullptr;
+      if (!shown.contains(key)) tell_user("the cluster does not set " + key + ", so that stays as it is");
+    }
+    return changes.empty() && !words.empty() ? base::ok() : set_settings(parsed, config, changes, timeout_ms);
   }
   if (action != "set") return base::make_error(Code::kArgument, "expected set, get, unset or export");
   if (parsed.has("file")) {

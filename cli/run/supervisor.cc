@@ -38,6 +38,7 @@ Supervisor::Supervisor(const Parsed& parsed, const node::Config& config, const s
       paths_(paths),
       adopt_(std::move(adopt)),
       is_pod_(config.in_stateful_set()),
+      restarts_(parsed.has("restart")),
       signals_(take_over_signals()),
       node_(parsed, data_dir),
       guard_(parsed, paths, data_dir),
@@ -280,7 +281,8 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   if (running_.empty()) resetter_.set_lock(nullptr);
   if (!child.ending && stop_signal_ != 0 && !ending_) ending_ = Ending{128 + stop_signal_, stop_signal_};
   if (ending_) return std::nullopt;
-  if (lock == nullptr && running_.empty() && node_.pid() != 0 && own_children().size() > 1)
+  const bool restarts = restarts_ && child.ending && child.ending->code != 0 && stop_signal_ == 0;
+  if (!restarts && lock == nullptr && running_.empty() && node_.pid() != 0 && own_children().size() > 1)
     say("the program has left processes behind, and their node stops now; keep the program in the foreground");
   return child.ending;
 }

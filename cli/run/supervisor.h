@@ -88,6 +88,7 @@ class Supervisor {
   const std::vector<MappedPath> paths_;
   const Adopt adopt_;
   const bool is_pod_;
+  const bool restarts_;
   const Descriptor signals_;
   NodeKeeper node_;
   PathGuard guard_;

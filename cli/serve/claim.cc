@@ -1,6 +1,7 @@
 // See claim.h.
 #include "cli/serve/claim.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -12,6 +13,7 @@
 #include "base/os/posix_env.h"
 #include "cli/command_words.h"
 #include "cli/process_ids.h"
+#include "cli/run/descriptor.h"
 #include "net/client_socket.h"
 #include "server/start/data_dir_lock.h"
 
@@ -25,17 +27,22 @@ constexpr long kClaimLookMs = 20;
 constexpr long kHoldLookMs = 200;
 constexpr base::Micros kClaimSayAfter = 3 * base::kSecond;
 
-struct LockText {
-  std::string owner;  // "pid 7, node 1"
-  std::string kind;
-};
-
-LockText read_lock_text(const std::string& data_dir) {
-  LockText text;
+// "pid 7, node 1"
+std::string lock_text(const std::string& data_dir) {
+  std::string text;
   std::ifstream file(data_dir + "/" + server::kOwner);
-  std::getline(file, text.owner);
-  std::getline(file, text.kind, '\0');
+  std::getline(file, text);
   return text;
+}
+
+// Nothing: the lock is free.
+std::optional<std::int64_t> lock_length(const std::string& data_dir) {
+  const Descriptor file(::open((data_dir + "/" + server::kOwner).c_str(), O_RDONLY | O_NOFOLLOW | O_CLOEXEC));
+  struct flock lock {};
+  lock.l_type = F_WRLCK;
+  lock.l_whence = SEEK_SET;
+  if (::fcntl(file.get(), F_OFD_GETLK, &lock) != 0 || lock.l_type == F_UNLCK) return std::nullopt;
+  return lock.l_len;
 }
 
 // The id in the lock is of the holder's PID namespace. Nothing: it does not answer. 0: it has no id here.
@@ -55,7 +62,7 @@ Holder holder_of_earlier_release(int pid) {
 
 // `pid`: as Claim::holder_pid_.
 base::Error refusal_for(const std::string& data_dir, int pid) {
-  std::string holder = read_lock_text(data_dir).owner;
+  std::string holder = lock_text(data_dir);
   const std::size_t end = std::min(holder.find(','), holder.size());
   if (pid == 0) holder.insert(end, " of another container (PID namespace)");
   if (pid > 0) holder.replace(0, end, "pid " + std::to_string(pid));
@@ -84,14 +91,13 @@ Step Claim::next_step() {
   server::OwnershipLook look{.time = base::now()};
   if (claimant_ == server::Claimant::kReplacement)
     look.service_wants = server::is_marked(data_dir_, server::kServer);
-  else if (!mark_.is_set() && read_lock_text(data_dir_).owner.starts_with("pid "))
+  else if (!mark_.is_set() && lock_text(data_dir_).starts_with("pid "))
     static_cast<void>(mark_.set());  // without it a replacement stays, and the wait says so
-  if (!is_running_ && server::is_marked(data_dir_, server::kOwner)) {
-    const std::string kind = read_lock_text(data_dir_).kind;
-    holder_pid_ = kind == server::kTemporaryHolder ? -1 : pid_of_holder(data_dir_).value_or(-1);
-    look.holder = kind == server::kTemporaryHolder ? Holder::kTemporary
-                  : kind == server::kLastingHolder ? Holder::kLasting
-                                                   : holder_of_earlier_release(holder_pid_);
+  if (const auto length = is_running_ ? std::nullopt : lock_length(data_dir_)) {
+    holder_pid_ = length == server::kTemporaryLockLength ? -1 : pid_of_holder(data_dir_).value_or(-1);
+    look.holder = length == server::kTemporaryLockLength ? Holder::kTemporary
+                  : length == server::kLastingLockLength ? Holder::kLasting
+                                                         : holder_of_earlier_release(holder_pid_);
   }
   return rule_.next(look);
 }
@@ -110,7 +116,7 @@ base::Result<bool> Claim::acquire(const std::function<base::Status()>& start) {
         return started.error();
     }
     if (base::now() > began + kClaimSayAfter && !std::exchange(has_said, true))
-      tell_user("waiting for the end of " + read_lock_text(data_dir_).owner + ", which runs the node of " + data_dir_);
+      tell_user("waiting for the end of " + lock_text(data_dir_) + ", which runs the node of " + data_dir_);
     if (is_signalled(kClaimLookMs)) return false;
   }
   is_running_ = true;

@@ -97,9 +97,11 @@ bool should_take_saved_address(sqlite3* db, const node::Config& config) {
 
 // A process that uses a node starts another owner for it when the first one has gone (server/new_owner.h). That one ends with its users,
 // unless the node has or had peers. The node is asked each time, because members can be added while it runs.
-Next wait_for_the_end(sqlite3* db, Claim& claim, const node::Config& config, bool while_used) {
+Next wait_for_the_end(sqlite3* db, Claim& claim, const node::Config& config, const Parsed& parsed) {
+  const bool while_used = parsed.has("while-used");
   const base::Micros patience = 2 * base::Micros{config.statement_timeout_ms} * base::kMillisecond;
   FreeMemory memory;
+  AddressWatch address;
   constexpr int kUnusedMax = 10;  // s
   for (int unused = 0; unused < kUnusedMax;) {
     if (!claim.hold()) return Next::kExit;
@@ -112,6 +114,7 @@ Next wait_for_the_end(sqlite3* db, Claim& claim, const node::Config& config, boo
     // A node that is alone ends its incarnation only when it has no data (node/cluster/older_cluster.h).
     const bool rejoins = config.in_stateful_set() || (status.is_object() && status.value("alone", false));
     if (rejoins && ::access((config.data_dir + "/end-of-life").c_str(), F_OK) == 0) return Next::kRestartAtOnce;
+    if (!parsed.has("address")) address.tick(config);
     if (should_take_saved_address(db, config)) return Next::kRestart;
     memory.tick();
     note_sign_of_life();
@@ -208,7 +211,7 @@ int run_serve(const Parsed& parsed) {
   if (failed != kOk || !status.is_object()) return failed != kOk ? failed : int{kFailed};
   announce(status, ready_fd);
 
-  const Next next = wait_for_the_end(db, claim, *config, while_used);
+  const Next next = wait_for_the_end(db, claim, *config, parsed);
   const bool anew = next != Next::kExit;
   // After STOPPING=1 systemd waits for the end of the process, and kills it if that does not come.
   tell_system(anew ? "STATUS=restarting" : "STOPPING=1");

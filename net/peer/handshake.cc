@@ -230,9 +230,11 @@ base::Result<Digest> Handshake::proof_of(const std::string& secret, Role prover)
 HandshakeFailure Handshake::wrong_proof() const {
   if (is_call())
     return fail(Refusal::kSecret, own_.session != 0 ? "the join token is not valid here" : "`secret_raft` is wrong");
-  return fail(Refusal::kSecret, "`secret_raft` of the nodes " + std::to_string(self_.id.value) + " and " +
-                                    std::to_string(peer_.from.value) + " is not the same" +
-                                    (binding_.empty() ? "" : ", or a man in the middle intercepts their connection"));
+  return fail(Refusal::kSecret,
+              "`secret_raft` of the nodes " + std::to_string(self_.id.value) + " and " +
+                  std::to_string(peer_.from.value) + " is not the same" +
+                  (binding_.empty() ? "" : ", or a man in the middle intercepts their connection") +
+                  "; a node that has missed a rotation needs the new secret, or an empty data_dir and a token");
 }
 
 std::optional<HandshakeFailure> Handshake::on_proof(base::ByteView payload) {

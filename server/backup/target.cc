@@ -103,10 +103,10 @@ std::string Target::find_duty(const node::NodeStatus& status) {
 void Target::choose_writer(const node::NodeStatus& status) {
   const std::string duty = find_duty(status);
   const auto is_chosen = duty.empty() ? std::optional(false) : has_duty(duty, status, node_.peer_vitals());
-  if (is_chosen == false) chosen_at_ = 0;
-  if (is_chosen == true && chosen_at_ == 0) chosen_at_ = now();
+  if (is_chosen == false || status.role == "leader") chosen_at_ = 0;  // a deposed leader waits like any follower
+  if (is_chosen == true && status.role != "leader" && chosen_at_ == 0) chosen_at_ = now();
   const bool writes = chosen_at_ != 0 && now() >= chosen_at_ + kChosenFor;
-  if (!writes_as_follower_.exchange(writes) && writes && status.role != "leader") survey_wanted_ = true;
+  if (!writes_as_follower_.exchange(writes) && writes) survey_wanted_ = true;
   const base::MutexLock lock(mutex_);
   report_.duty = duty;
 }
@@ -280,7 +280,8 @@ Result<Inventory> Target::survey() {
 void Target::warn_if_unrestored(const node::NodeStatus& status) {
   const auto shared = node_.shared();
   if (predecessor_ == 0 || status.state != "healthy" || status.data_source || restore_term(*shared)) return;
-  if (std::exchange(knows_origin_, true) || node::was_restored(*shared) || !params_.config.backup_restore.empty())
+  if (std::exchange(knows_origin_, true) || node::was_restored(*shared) || !params_.config.backup_restore.empty() ||
+      status.was_forced)
     return;
   const std::string text = catalog_.store().name() +
                            " has backups of another cluster, and this cluster has begun without them. Its own backups "

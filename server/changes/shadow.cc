@@ -23,9 +23,9 @@ namespace {
 constexpr std::size_t kFormerInMemoryMax = std::size_t{16} << 20;
 constexpr std::size_t kRecentMax = 64;  // pages
 
-// From the header of the file, which every database has from its creation on.
+// From the header of the file, which every database has from its creation on. A launcher would take a read-only open for a copy of the file.
 Result<std::uint32_t> page_size_of(const std::string& path) {
-  HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
+  HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadWrite));
   Bytes header(18);
   HQL_ASSIGN(size, file->read(0, header));
   const std::uint32_t page_size = load_be16(&header[16]);

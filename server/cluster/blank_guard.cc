@@ -7,6 +7,7 @@
 
 #include "base/os/posix_env.h"
 #include "node/cluster/hello.h"
+#include "server/http/request.h"
 #include "server/start/inputs.h"
 
 namespace server {
@@ -66,8 +67,7 @@ BlankVerdict judge_blank_node(const node::Config& config, const node::NodeStatus
   if (status.is_founder) return {.is_over = true};
   const auto others = protections_of_members(status, words);
   if (!has_settings || !others) {
-    const http::Closure pending{Kind::kPending,
-                                "hiqlite: HQL_WAITING_FOR_NODES: this node has no data yet, and waits for its cluster"};
+    const http::Closure pending{Kind::kPending, http::kWaitsForCluster};
     return {config.has_login() ? http::Closure() : pending, true};
   }
   const Json own = protections_for_vitals(config);

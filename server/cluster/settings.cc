@@ -3,6 +3,7 @@
 
 #include <sodium.h>
 
+#include <algorithm>
 #include <nlohmann/json.hpp>
 #include <variant>
 
@@ -10,6 +11,7 @@
 #include "net/crypto.h"
 #include "node/config/config_keys.h"
 #include "server/start/inputs.h"
+#include "server/start/protection.h"
 #include "server/start/saved_settings.h"
 
 namespace server {
@@ -66,6 +68,8 @@ base::Result<node::Config> config_of_settings(const Json& values) {
 }
 
 base::Result<Json> changed_settings(Json values, const Json& changes) {
+  const auto before = config_of_settings(values);
+  const std::string active_key = before ? active_backup_key(*before) : "";
   const bool had_password = values.contains("secret_api");
   if (changes.contains("secret_api")) values.erase("secret_api_previous");
   for (const auto& [key, value] : changes.items()) {
@@ -81,6 +85,12 @@ base::Result<Json> changed_settings(Json values, const Json& changes) {
     return base::make_error(Code::kTooLarge, "the settings would have more than their limit of 512 KiB");
   HQL_ASSIGN(config, config_of_settings(values));
   HQL_TRY(check_shared_keys(config));
+  if (!active_key.empty() &&
+      std::find(config.enc_keys.begin(), config.enc_keys.end(), active_key) == config.enc_keys.end())
+    return base::make_error(Code::kArgument, "enc_keys: the backups need the key \"" +
+                                                 active_key.substr(0, active_key.find('/')) +
+                                                 "\"; keep it beside a new one, and name that in enc_key_active. To "
+                                                 "give those backups up, use `hiqlite config set --replace`");
   return values;
 }
 

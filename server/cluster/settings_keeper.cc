@@ -88,7 +88,8 @@ bool SettingsKeeper::sync(const node::NodeStatus& status) {
   const std::string attempt = sealed + raft.current() + std::to_string(raft.others().size());
   if (attempt == opened_) return is_current;
   auto values = open(sealed);
-  if (!values && (version == version_ || version == 0)) {
+  const bool is_corrected = node_.config().is_saved("backup_restore") && version_ >> 32 > version >> 32;
+  if (is_corrected || (!values && (version == version_ || version == 0))) {
     publish(sealed);
     return true;
   }

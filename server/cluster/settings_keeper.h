@@ -4,6 +4,7 @@
 //   another version                        open it, save it in server.cluster, and use it
 //   the same version    cannot open it     seal it again: secret_raft was rotated
 //   nothing             a version          publish it: the cluster was restored with these settings
+//   an earlier version  a later one        publish it, if --restore has just corrected the settings of a restore
 //
 // A node that has not caught up only takes later versions, because its log may still be at an earlier one.
 #pragma once

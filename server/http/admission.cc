@@ -128,9 +128,15 @@ bool Connection::waits_for_opening(const Routes::Found& found) {
   const bool asks_status = found.route == nullptr || found.route->access.permission == Permission::kStatus;
   awaits_opening_ = false;
   if (closure.kind == Closure::Kind::kOpen || (is_pending && asks_status)) return false;
-  awaits_opening_ =
-      is_pending && now() - since_ < std::min(duration_of(parser_.request(), "timeout", kWaitMax), kWaitMax);
-  if (!awaits_opening_) refusal_ = Refusal{503, closure.why + "; nothing was applied", {{"Retry-After", "1"}}};
+  // Such a query may need no database, as SELECT 1. Its route then answers it.
+  Request& request = parser_.request();
+  const bool is_local_query = !asks_status && found.route->access.permission == Permission::kQuery &&
+                              request.path.ends_with("/query") && request.parameter("level") == "none";
+  const base::Micros patience = is_local_query ? base::kSecond : kWaitMax;
+  awaits_opening_ = is_pending && now() - since_ < std::min(duration_of(request, "timeout", patience), patience);
+  request.may_see_no_data = is_pending && is_local_query && !awaits_opening_;
+  if (!awaits_opening_ && !request.may_see_no_data)
+    refusal_ = Refusal{503, closure.why + "; nothing was applied", {{"Retry-After", "1"}}};
   return awaits_opening_;
 }
 

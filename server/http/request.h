@@ -19,6 +19,9 @@ class Caller;
 class Upgraded;
 class Upload;
 
+inline constexpr char kWaitsForCluster[] =
+    "hiqlite: HQL_WAITING_FOR_NODES: this node has no data yet, and waits for its cluster";
+
 struct Request {
   std::string method;                          // "GET", "POST", ...
   std::string path;                            // decoded, without the query
@@ -34,6 +37,7 @@ struct Request {
   std::string path_part;               // what stands for the {name} in the path of its route
   base::Permission permission = base::Permission::kAll;  // of its route
   std::string address;                                   // "host:port" of the client
+  bool may_see_no_data = false;                          // the node does not know yet whether its cluster needs a login
   Auditor* auditor = nullptr;                            // of the server; null: there is no audit log
 
   [[nodiscard]] bool has(const std::string& parameter) const { return query.count(parameter) != 0; }

@@ -138,7 +138,11 @@ base::Bytes CallService::answer(const net::IncomingCall& call, base::Micros came
 
 base::Result<TokenRecord> CallService::live_token(std::uint32_t id, base::Micros deadline) {
   if (const std::string state = node_.status().state; state != "healthy")
-    return base::make_error(Code::kBusy, "its state is " + state);
+    return base::make_error(
+        Code::kBusy,
+        "its state is " + state +
+            (state == "no_quorum" ? ". If the voters that it misses are lost, run `hiqlite bootstrap --force` there"
+                                  : ""));
   HQL_TRY(tokens_.sync(deadline));
   const auto record = tokens_.find(id);
   if (!record || record->is_revoked) return refuse_token(id, "was revoked, or has expired");

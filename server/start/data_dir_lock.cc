@@ -56,19 +56,19 @@ base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::N
   struct flock whole {};
   whole.l_type = F_WRLCK;
   whole.l_whence = SEEK_SET;
+  whole.l_len = own_starter() == Starter::kAutomatic ? kTemporaryLockLength : kLastingLockLength;
   if (::fcntl(fd, F_OFD_SETLK, &whole) != 0) {
     if (errno != EAGAIN && errno != EACCES) return io_error("data_dir: cannot lock " + file);
     char text[128] = "";
     const ssize_t length = ::pread(fd, text, sizeof text - 1, 0);
     std::string owner(text, length > 0 ? static_cast<std::size_t>(length) : 0);
-    owner = owner.substr(0, owner.find('\n'));
+    while (!owner.empty() && owner.back() == '\n') owner.pop_back();
     return base::make_error(base::Code::kOwned,
                             "data_dir \"" + path + "\" is used by " + (owner.empty() ? "another process" : owner) +
                                 "; that process must end first, and another node needs its own data_dir");
   }
-  const std::string owner = "pid " + std::to_string(::getpid()) + ", node " + std::to_string(node.value) + "\n" +
-                            (own_starter() == Starter::kAutomatic ? kTemporaryHolder : kLastingHolder);
-  // The text is for people, and for a service that wants the node. The lock is valid without it, also on a full disk. Write first and truncate
+  const std::string owner = "pid " + std::to_string(::getpid()) + ", node " + std::to_string(node.value) + "\n";
+  // The text is only for people: the lock is valid without it, also on a full disk. Write first and truncate
   // afterwards; truncating first would free the block, and a full disk might not give it back.
   if (::pwrite(fd, owner.data(), owner.size(), 0) != static_cast<ssize_t>(owner.size()) ||
       ::ftruncate(fd, static_cast<off_t>(owner.size())) != 0)

@@ -5,6 +5,7 @@
 // (base/os/descriptors.h); otherwise it would keep the lock. Any thread.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "base/ids.h"
@@ -12,9 +13,9 @@
 
 namespace server {
 
-// The second line of the file: see server/ownership.h. Earlier releases write none.
-inline constexpr char kTemporaryHolder[] = "temporary\n";
-inline constexpr char kLastingHolder[] = "lasting\n";
+// The length of the lock tells its holder's kind (server/ownership.h). Earlier releases lock with the length 0, which has no end.
+inline constexpr std::int64_t kTemporaryLockLength = std::int64_t{1} << 30;
+inline constexpr std::int64_t kLastingLockLength = kTemporaryLockLength + 1;
 
 class DataDirLock {
  public:

@@ -48,12 +48,6 @@ bool is_real_secret(const char* key, const std::string& value) {
   return !value.empty() && node::variable_of({key, value}).empty();
 }
 
-std::string active_backup_key(const node::Config& config) {
-  for (const std::string& key : config.enc_keys)
-    if (config.enc_key_active.empty() || key.starts_with(config.enc_key_active + "/")) return key;
-  return "";
-}
-
 std::vector<Protection> protections_of(const node::Config& config) {
   const bool has_http = !api_listen_address(config).empty();
   const bool has_login = config.has_login();
@@ -196,6 +190,12 @@ base::Status update_protection(const node::Config& config) {
 void declare_starter(Starter starter) {
   CHECK(starter != Starter::kProgram);
   ::setenv(kStarterVariable, starter == Starter::kService ? "service" : "automatic", 1);
+}
+
+std::string active_backup_key(const node::Config& config) {
+  for (const std::string& key : config.enc_keys)
+    if (config.enc_key_active.empty() || key.starts_with(config.enc_key_active + "/")) return key;
+  return "";
 }
 
 Starter own_starter() {

@@ -21,6 +21,8 @@ enum class Starter : std::uint8_t { kProgram, kService, kAutomatic };
 void declare_starter(Starter starter);
 
 Starter own_starter();
+// The entry of `enc_keys` that encrypts new backups. Empty: there is none.
+std::string active_backup_key(const node::Config& config);
 
 // For a start in this process. kOwned: it must leave the node to another; the message names what it lacks, and the remedies.
 base::Status check_protection(const node::Config& config);

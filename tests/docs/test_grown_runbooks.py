@@ -41,7 +41,7 @@ class Site:
         assert command.startswith("HQL_JOIN_TOKEN=") and command.endswith(f"hiqlite run --restart {RUN}"), command
         for host in hosts:
             host.process = host.begin(command, None)
-        wait_until(lambda: hosts[0].call("hiqlite status --wait redundant") is not None, "the end of the runbook")
+        wait_until(lambda: hosts[0].call("hiqlite status --wait survives") is not None, "the end of the runbook")
         await_whole_cluster(self.hosts)
         for host in self.hosts:
             host.awaits("stored")
@@ -58,7 +58,12 @@ def one_two_and_all_machines_are_lost(workspace):
     site.start(lasting, two, three)
     assert site.type(three, GROW.take("Set up backups")) and site.type(two, GROW.take("Settings of the cluster"))
 
+    assert (site.top / "settings.toml").stat().st_mode & 0o77 == 0
+
     one.lose()
+    one.process = one.begin(f"hiqlite run {RUN} --bind 0.0.0.0:8000", None)
+    one.awaits("has the address of a member")
+    one.crash()
     site.start(lasting, one)
     [lost] = [host for host in site.hosts if host.status()["node_id"] == 2]
     lost.lose()
@@ -77,6 +82,11 @@ def one_two_and_all_machines_are_lost(workspace):
         wait_until(lambda: (one.status()["backup"]["restorable_index"] or 0) >= index, "the log in the bucket")
         for host in site.hosts:
             host.lose()
+    (site.top / "wrong.toml").write_text((site.top / "settings.toml").read_text().replace(site.store.secret, "mistyped"))
+    two.process = two.begin(f"hiqlite run --restore ../wrong.toml {RUN}", None)
+    two.awaits("SignatureDoesNotMatch")
+    wait_until(lambda: two.call("hiqlite config get s3_bucket"), "the wrong settings in the log")
+    two.crash()
     two.process = two.begin(site.text_of(DISASTER.take("Lose all machines")), None)
     two.awaits("stored")
     site.start(site.type(two, GROW.take("Grow to three machines")), one, three)
@@ -88,6 +98,8 @@ def one_two_and_all_machines_are_lost(workspace):
     three.awaits("waiting for the address")
     three.network.readdress(three.network.address)
     three.awaits("stored")
+    three.readdress()
+    await_whole_cluster(site.hosts)
 
 
 SCENES = scenes(*prepared(s3.program, one_two_and_all_machines_are_lost), outside=True)

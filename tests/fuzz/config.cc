@@ -57,6 +57,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"audit_log", node::toml_string(config.audit_log)},
       {"secrets_file", node::toml_string(config.secrets_file)},
       {"api_users_file", node::toml_string(config.api_users_file)},
+      {"api_users", node::toml_string(config.api_users)},
       {"log_sync", node::toml_string(config.log_sync)},
       {"wal_size", std::to_string(config.wal_size)},
       {"log_keep", std::to_string(config.log_keep)},
@@ -126,6 +127,7 @@ std::string write(const node::Config& config, const char* equals, const char* se
       {"webhook_db", node::toml_string(config.webhook_db)},
       {"webhook_tables", list(config.webhook_tables)},
       {"webhook_secret", node::toml_string(config.webhook_secret)},
+      {"heartbeat_url", node::toml_string(config.heartbeat_url)},
       {"log_format", node::toml_string(config.log_format)},
       {"log_level", node::toml_string(config.log_level)}};
   FUZZ_REQUIRE(rows.size() == node::describe(config).size());  // a new key: write it here too

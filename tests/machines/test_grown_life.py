@@ -152,6 +152,9 @@ class Life:
         host.readdress()
         self.start(host, self.random.choice(["", f"--address {host.network.address}"]))
 
+    def readdress_while_running(self, host):
+        host.readdress()
+
     def readdress_all(self, _):
         for host in self.hosts:
             host.crash()
@@ -217,7 +220,7 @@ class Life:
         self.first_start()
         self.check()
         events = (self.rebuild, self.rebuild_with_a_wrong_command, self.replace_at_a_new_address, self.readdress, self.readdress_all,
-                  self.firewall, self.fail_programs, self.rotate, self.lose_two, self.lose_all)
+                  self.readdress_while_running, self.firewall, self.fail_programs, self.rotate, self.lose_two, self.lose_all)
         for event in self.random.choices(events, k=EVENTS_IN_LIFE):
             host = self.random.choice(self.hosts)
             self.say(event.__name__, host.number)

@@ -214,17 +214,22 @@ void SqlApi::answer_write(const Shared& call, const base::Result<node::ExecuteRe
 void SqlApi::query(const Shared& call) {
   // Drivers send every PRAGMA here, but this one needs a connection that can write.
   const std::string_view alone = call->statements.size() == 1 ? std::string_view(call->statements.front().sql) : "";
-  if (exec::is_optimize(alone) && exec::count_statements(alone) == 1 && call->options.may_write) return execute(call);
+  const bool may_see_data = !call->request.may_see_no_data;
+  if (exec::is_optimize(alone) && exec::count_statements(alone) == 1 && call->options.may_write && may_see_data)
+    return execute(call);
   if (const auto refusal = admit(call->request, kToRead, call->options.database, count_of(call->statements)))
     return send_refusal(*call->answer, *refusal);
   call->answer->mark_read_only();
-  if (!call->options.level.is_local() || node_.database_id(call->options.database)) return read_when_known(call);
+  if (may_see_data && (!call->options.level.is_local() || node_.database_id(call->options.database)))
+    return read_when_known(call);
   // SELECT 1 and the tables about the node need no database, and so no quorum.
   router_.run(call->options.sharer, [this, call](sql::SqlConnections& connections) {
     const auto reads_schema = [](const exec::Statement& each) { return exec::may_read_schema(each.sql); };
     const auto empty = connections.open(call->options.database);
     const bool needs_none = empty && std::none_of(call->statements.begin(), call->statements.end(), reads_schema) &&
                             (*empty)->compiles_as_read(call->statements, call->options, *call->answer);
+    if (call->request.may_see_no_data && (!needs_none || node_.status().cluster_id != 0))
+      return send_error(*call->answer, 503, kWaitsForCluster);
     needs_none ? read(call, connections) : read_when_known(call);
   });
 }

@@ -11,7 +11,9 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."
 from harness.browser import ENTER, Browser  # noqa: E402
 from harness import PATIENCE, STEADY, Cluster, Server, free_ports, read_plain, scenes, sqlite_shell, wait_until  # noqa: E402
 from harness.authority import Authority  # noqa: E402
+from harness.grown import Folder  # noqa: E402
 from harness.http_client import SECRET, api, single  # noqa: E402
+from harness.links import Links  # noqa: E402
 from harness.steady_writer import ask  # noqa: E402
 
 sys.path.append(os.path.join(os.path.dirname(__file__), "..", "..", "house"))
@@ -440,6 +442,33 @@ def check_buttons_fit(page):
             assert found[1] == [], (width, address, found)
 
 
+def missing_link(workspace):
+    cluster = Cluster(workspace, 3, STEADY)
+    links = Links(cluster)
+    leader = cluster.start().wait_healthy().leader()
+    one, other = (server.node_id for server in cluster.followers())
+    with Browser() as page:
+        page.open(f"http://{api(leader)}/dashboard/")
+        page.wait(".verdict.good", "One node may fail")
+        links.cut([one], [other])
+        page.wait(".verdict.warn", f"Nodes {one} and {other} do not reach each other")
+        assert "no further node may fail" in page.text(".verdict")
+        links.heal()
+        page.wait(".verdict.good", "One node may fail")
+
+
+def two_machines(workspace):
+    one = Folder(workspace, "one").serve_alone()
+    two = Folder(workspace, "two").join(one.token("--address", one.address))
+    with Browser() as page:
+        page.open(f"https://{one.api}/dashboard/")
+        page.type("#secret", one.call("secret").stdout.strip())
+        page.click(".login .main")
+        page.wait(".verdict.good", "Two nodes have each write")
+        two.kill()
+        page.wait(".verdict.warn", "Only node 1 has the latest writes")
+
+
 def three_nodes(workspace):
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
     first = cluster.leader()
@@ -570,4 +599,4 @@ def everybody(workspace):
 
 SCENES = scenes(files_are_served,
                 outside=(one_node, unknown_outcome, targets, reader, every_node, three_nodes, add_node_with_self_signed_certificates,
-                         add_node_with_own_ca, everybody, pending_restore))
+                         add_node_with_own_ca, everybody, pending_restore, missing_link, two_machines))

@@ -29,6 +29,7 @@ def a_failing_second_machine_stops_nothing(workspace):
 
     two.start(*join, "cat").wait_for_copies(2)
     assert one.warnings("one_copy") == [] and one.status()["survives"] == 0
+    assert "fewer than 3 voters" in one.call("status", "--wait", "survives", "--timeout", "3000", code=7).stderr
     one.sql("INSERT INTO t VALUES (2)")
     one.kill()
     wait_until(lambda: two.call("bootstrap", "--force", "--yes", code=...).returncode == 0, "the forced reconfiguration")
@@ -115,6 +116,17 @@ def a_waiting_machine_gives_its_port_to_a_node(workspace):
     assert two.process.wait(PATIENCE) != 0 and "mistyped" in two.log()
 
 
-SCENES = scenes(a_failing_second_machine_stops_nothing, every_member_knows_every_token, a_failed_join_takes_another_token,
-                a_waiting_machine_gives_its_port_to_a_node, slow=(programs_on_trial_do_not_vote, a_failing_singleton_moves),
+def a_standby_is_no_copy_of_the_file(workspace):
+    """A webhook makes the node read its own file."""
+    one = Folder(workspace, "one").start(*RUN, "--", "sh", "-c", "sqlite3 app.db 'CREATE TABLE t(x)'; echo made; cat")
+    assert one.process.stdout.readline() == "made\n"
+    one.call("config", "set", f"webhook_url=http://{one.api}/", "webhook_db=app.db")
+    wait_until(Path(one.data_dir, "changes/standby/app.db/state").exists, "the standby")
+    one.process.stdin.close()
+    assert one.process.wait(PATIENCE) == 0 and "plain file" not in one.log()
+
+
+SCENES = scenes(a_standby_is_no_copy_of_the_file, a_failing_second_machine_stops_nothing, every_member_knows_every_token,
+                a_failed_join_takes_another_token, a_waiting_machine_gives_its_port_to_a_node,
+                slow=(programs_on_trial_do_not_vote, a_failing_singleton_moves),
                 memory=(every_member_knows_every_token,))

@@ -66,8 +66,10 @@ def settings_reach_every_member(workspace):
     (one, two, three), token = grown_cluster(workspace)
     hook, backups = Callee(), f"{workspace.path}/backups"
     three.stop()
-    two.wait("healthy").sql("CREATE TABLE t(x)")
-    config(two, "set", f"backup_dir={backups}", "backup_continuous=true", "enc_keys=-", text=f"k/{KEY}\n")
+    wait_until(lambda: two.status()["missing"] == [3], "node 3 to be missed")
+    two.sql("CREATE TABLE t(x)")
+    said = config(two, "set", f"backup_dir={backups}", "backup_continuous=true", "enc_keys=-", text=f"k/{KEY}\n").stderr
+    assert "node 3 is not connected" in said
     one.sql(f"SELECT hql_config_set('webhook_url', '{hook.url}/hidden-path', 'webhook_secret', 'hidden-signature')")
     wait_until(lambda: one.sql("INSERT INTO t VALUES ('first') RETURNING x") and "first" in "".join(hook.requests), "the webhook")
     three.serve().wait("complete")
@@ -129,7 +131,7 @@ def a_blank_node_has_the_protection_of_its_cluster(workspace):
     cluster = Cluster(workspace, 3).start().wait_healthy()
     one, _, three = cluster.servers
     one.execute("CREATE TABLE t AS SELECT 7")
-    query = "/db/query?timeout=100s&q=SELECT+*+FROM+t"
+    query = "/db/query?level=none&timeout=100s&q=SELECT+*+FROM+t"
 
     def blank_answer(**headers):
         """The first one that is not "later"."""

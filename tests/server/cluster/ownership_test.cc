@@ -41,7 +41,7 @@ TEST(Ownership, Service_WaitsForATemporaryHolderHoweverLong) {
   EXPECT_EQ(rule.next({Holder::kNobody, false, 86401 * kSecond}), kStart);
 }
 
-TEST(Ownership, Service_RefusesALastingHolder_ButNotTheTextThatOneHasLeft) {
+TEST(Ownership, Service_RefusesALastingHolder_UnlessThatEndsAtOnce) {
   Ownership rule(Claimant::kService);
   EXPECT_EQ(rule.next({Holder::kLasting, false, kSecond}), kWait);
   EXPECT_EQ(rule.next({Holder::kTemporary, false, 2 * kSecond}), kWait);

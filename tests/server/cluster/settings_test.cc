@@ -65,6 +65,16 @@ TEST(Settings, WrongChange_IsRefusedWithoutItsSecret) {
   }
 }
 
+TEST(Settings, ActiveBackupKey_LeavesOnlyAfterAnotherIsActive) {
+  const std::string old_key = "old/" + std::string(43, 'A') + "=";
+  const std::string new_key = "new/" + std::string(42, 'B') + "A=";
+  const Json before = {{"enc_keys", old_key}};
+  EXPECT_FALSE(changed_settings(before, {{"enc_keys", new_key}}));
+  EXPECT_FALSE(changed_settings(before, {{"enc_keys", nullptr}}));
+  const Json both = changed_settings(before, {{"enc_keys", {old_key, new_key}}, {"enc_key_active", "new"}}).value();
+  EXPECT_TRUE(changed_settings(both, {{"enc_keys", new_key}}));
+}
+
 TEST(Settings, Saved_LeaveTheKeysOfATokenAlone) {
   Json saved = {{"secret_raft", "r"}, {"secret_api", "a"}};
   save_settings(saved, {{"backup_cron", "c"}, {"s3_key", "k"}}, 1);
