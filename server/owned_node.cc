@@ -58,6 +58,7 @@
 #include "server/start/live_secrets.h"
 #include "server/start/own_name.h"
 #include "server/start/protection.h"
+#include "server/start/saved_settings.h"
 #include "server/start/start_room.h"
 #include "vfs/image/images.h"
 #include "vfs/mapped/path_record.h"
@@ -370,8 +371,11 @@ node::Parts RealNode::node_parts(const node::Config& config, base::Lane& log) {
                                  const raft::Configuration& after) {
     audit::record_members(*audit_, index, before, after);
   };
-  parts.by_token = config.is_saved("nodes");
-  if (own_starter() != Starter::kService) parts.is_on_trial = [this] { return is_marked(data_dir_, kTrial); };
+  // A server ends with no program. With an expiring token it votes at once, as in release 0.5.
+  const bool is_server = own_starter() == Starter::kService;
+  const auto saved = config.is_saved("nodes") ? read_saved_settings(config.data_dir) : base::Json();
+  parts.by_token = config.is_saved("nodes") && (!is_server || (saved && saved->contains(kSavedLasting)));
+  if (!is_server) parts.is_on_trial = [this] { return is_marked(data_dir_, kTrial); };
   parts.live_config = [this] { return live_.get(); };
   return parts;
 }

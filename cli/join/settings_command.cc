@@ -44,7 +44,7 @@ base::Result<std::string> value_from_input(const std::string& key) {
 // Every user of the machine can read a command line.
 bool is_secret_value(const node::ConfigKey& key, const std::string& value) {
   const std::string_view name = key.name;
-  return !value.empty() && (std::string_view(key.type) == "secret" || name == "enc_keys");
+  return !value.empty() && (std::string_view(key.type) == "secret" || name == "enc_keys" || name == "api_users");
 }
 
 base::Error refuse_secret_word(const std::string& key) {

@@ -19,7 +19,8 @@ std::string doubt_of_text(const ConfigKey& key, const Config& config) {
   const std::string value = revealed_value(key, config);
   const std::string rotation =
       name == "secret_raft" ? ". That changes the secret: see \"Rotate a secret\" in docs/operations/security.md" : "";
-  if (std::string_view(key.type) == "secret" ? base::has_placeholder(value) : base::mentions_variable(value)) {
+  const bool may_have_dollars = std::string_view(key.type) == "secret" || name == "api_users";
+  if (may_have_dollars ? base::has_placeholder(value) : base::mentions_variable(value)) {
     const std::string fix = config.overridden.contains(name) ? "" : ", or put it into HQL_" + base::upper_case(name);
     return "looks like a variable, but is taken literally; write the value itself" + fix + rotation;
   }

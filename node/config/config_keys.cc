@@ -211,9 +211,9 @@ const ConfigKey kKeys[] = {
      "A JSON file with HTTP users, in the format of rqlite's -auth. Reloaded when it changes.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.api_users_file); },
      [](const Config& c) { return c.api_users_file; }},
-    {"api_users", "secret", "The JSON of api_users_file itself, for `hiqlite config set`. The file wins.",
+    {"api_users", "string", "The JSON of api_users_file itself, for `hiqlite config set`. The file wins.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.api_users); },
-     secret_of<&Config::api_users>},
+     secret_of<&Config::api_users>, kConfidential},
     {"log_sync", "string",
      "When the Raft log is synced (fsync). \"immediate\": before a write is acknowledged. \"interval_<ms>\", 1..60000: "
      "that much later. \"immediate_async\": the same as \"interval_1\".",

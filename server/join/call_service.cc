@@ -192,6 +192,7 @@ base::Result<Json> CallService::admit(std::uint32_t token, const Json& request, 
   HQL_ASSIGN(id, replaced != nullptr ? replaced->id : reserve_id(request, deadline));
   reply["replaces"] = replaced != nullptr;
   reply["settings"]["node_id"] = id.value;
+  if (record.expires == kNeverExpires) reply["settings"][kSavedLasting] = true;
   return reply;
 }
 

@@ -67,7 +67,11 @@ bool of_node(const std::filesystem::path& path) {
                                     "superseded",
                                     "importers",
                                     "sessions",
+                                    "server.blank",
                                     "server.cluster",
+                                    "server.cluster.lock",
+                                    "server.listed",
+                                    "server.trial",
                                     "server.protection"};
   const std::string name = path.filename().string();
   if (name.starts_with("server.token.")) return true;

@@ -14,6 +14,7 @@ namespace server {
 
 // Members of the file that are no keys.
 inline constexpr char kSavedJoining[] = "joining_token";     // id of the token, until the node's log has an entry
+inline constexpr char kSavedLasting[] = "by_lasting_token";  // true: such a token has admitted the node
 inline constexpr char kSavedVersion[] = "settings_version";  // of the cluster's settings (server/cluster/settings.h)
 inline constexpr char kSavedNames[] = "settings_keys";       // which keys those are
 

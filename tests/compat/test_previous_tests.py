@@ -20,12 +20,16 @@ GROUPS = {"acceptance": "tests/acceptance", "cli": "tests/cli", "sql": "tests/cl
           "members": "tests/cluster/members", "backup": "tests/cluster/backup"}
 # .ci/run full has the short tests of every group, and the slow ones of these. scripts/soak has all others.
 WITH_SLOW = ("cli", "sql", "launcher")
+# The tests compare the build with these files of the product, so they get today's: its version, dashboard, alerts and their reference.
+OF_THE_BUILD = ("CMakeLists.txt", "server/dashboard/*.*", "packages/prometheus/*.yml", "docs/reference/status.md", "docs/reference/metrics.md")
 WORKERS = min(4 * len(os.sched_getaffinity(0)), 12)
 
 
 def run_groups(groups, markers, workspace):
     source = shutil.copytree(built_from_history() / "source", Path(workspace.path, "source"), symlinks=True)
-    shutil.copy(ROOT / "CMakeLists.txt", source)  # the tests read the version of the build there
+    for name in OF_THE_BUILD:
+        for path in ROOT.glob(name):
+            shutil.copy(path, source / path.relative_to(ROOT))
     report = Path(workspace.path, "report.xml")
     # The release must import its own harness. Without a git history, its tests of still earlier releases skip.
     environment = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHONPATH", "PYTEST_", "FAILURES"))}

@@ -67,6 +67,7 @@ def help_examples_run(workspace):
         example("leave")
         assert read_plain(terminal.folder / "data/app.db", "SELECT name FROM person") == ["Ada"]
         example("backup")
+        example("config")
         example("restore")
         assert read_plain(terminal.folder / "restored.db", "SELECT * FROM person") == ["Ada"]
         example("proxy", " &")

@@ -459,7 +459,7 @@ def missing_link(workspace):
 
 def two_machines(workspace):
     one = Folder(workspace, "one").serve_alone()
-    two = Folder(workspace, "two").join(one.token("--address", one.address))
+    two = Folder(workspace, "two").join(one.token("--lasting", "--address", one.address))
     with Browser() as page:
         page.open(f"https://{one.api}/dashboard/")
         page.type("#secret", one.call("secret").stdout.strip())

@@ -103,7 +103,8 @@ def read_if_there(path):
 def wrong_settings_change_nothing(workspace):
     one = Folder(workspace, "one").serve_alone()
     config(one, "set", "backup_keep_days=7")
-    for words, why in ((["s3_secret=hidden"], "`ps` shows"), (["backup_cron=often"], "backup_cron"), (["log_sync=interval_9"], "no setting"),
+    for words, why in ((["s3_secret=hidden"], "`ps` shows"), (["api_users=[]"], "`ps` shows"),
+                       (["backup_cron=often"], "backup_cron"), (["log_sync=interval_9"], "no setting"),
                        (["enc_keys=-"], "is empty"), (["--file", "none"], "cannot read none"), (["--replace", "--file", "-"], "has no key"),
                        ([], "KEY=VALUE")):
         assert why in config(one, "set", "backup_keep_days=8", *(words or ["a", "b"]), code=None).stderr

@@ -96,7 +96,7 @@ def wrong_tokens_are_refused(workspace):
     assert "supplies `node_id`" in new.call("serve", "--token", token, code=3, HQL_NODE_ID="5").stderr
     assert "A new node needs another folder" in one.call("serve", "--token", token, "--address", new.address, code=3).stderr
     assert "there is no node" in new.call("token", code=1).stderr
-    new.join(token).wait_for_copies(2)
+    new.join(token).wait_for_voters(1, 2)
     new.stop()
     wait_until(lambda: one.audited("token_use")[-1] == ("ok", {"token": token.split(".")[1], "member": "2"}), "the line of the join")
     assert [outcome for outcome, _ in one.audited("token_use")[:-1]] == ["refused"] * 8
@@ -156,7 +156,7 @@ def configured_clusters_issue_tokens_only_with_tls(workspace):
         config.write(f'tls_auto_certificates = true\nsecret_api = "{SECRET}"\nbackup_cron = "0 30 2 * * *"\n')
     issued = server.start().run("token")
     two = Folder(workspace, "two").join(issued.stdout.strip())
-    two.wait_for_copies(2)
+    two.wait_for_voters(1, 2)
     assert "backup_cron" in issued.stderr and "backup_cron" in two.log()
     assert ask_tls(two.api, SECRET) == 200
     assert "node 1" in two.call("secret", "--rotate", "raft", code=None).stderr
