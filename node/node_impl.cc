@@ -182,7 +182,9 @@ void NodeImpl::begin() {
 // --- turns -------------------------------------------------------------------------------------------------------------------
 
 void NodeImpl::tick() {
-  if (site_.life.broken()) break_off("", "no memory was left to say where");  // nothing, when that was said
+  // The failed lane may just be posting its own report, and only the first one counts.
+  if (site_.life.broken())
+    site_.post_after(base::kSecond, [this] { break_off("", "no memory was left to say where"); });
   if (site_.life.over()) return;
   site_.post_after(std::max(1, site_.config.heartbeat_ms) * base::kMillisecond, [this] { tick(); });
   rooms_->disk_room.tick();

@@ -12,7 +12,7 @@
 namespace node {
 
 struct Standing {
-  bool by_token = false;  // a token has given it its address: it votes only when that endangers nothing (membership.h)
+  bool by_token = false;  // a lasting token, or a launcher with a token, has brought it: it votes late (membership.h)
   bool on_trial = false;  // its launcher's program may still fail at its start, which would end the node
   bool mirrored = false;  // of a leader: raft::Status::mirrored
   std::set<base::NodeId> connected;
