@@ -48,8 +48,10 @@ void Steward::start_ticks() {
 }
 
 void Steward::stop() {
-  stopping_ = true;
+  if (stopping_.exchange(true)) return;
   lane_.stop();
+  // A founder may stop before the next tick, and must store its first backup.
+  if (is_started_ && is_blank_ && parts_.node.status().is_founder) parts_.backups.hold(false);
   watch_.stop();
   addresses_.stop();
 }

@@ -12,6 +12,7 @@ namespace server {
 namespace {
 
 constexpr base::Micros kCallsLook = 100 * base::kMillisecond;
+constexpr base::Micros kHeldWaitMax = 5 * base::kSecond;
 
 std::string backup_keys_of(const node::Config& config) {
   std::string text;
@@ -40,11 +41,21 @@ std::shared_ptr<Backups> LiveBackups::current() const {
   return current_;
 }
 
+// A node that has just become healthy is held for a moment longer.
+void LiveBackups::serve_held(const rpc::Call& call, const Answered& done, base::Micros deadline) {
+  if (!held_ || base::now() >= deadline) return serve_now(call, done);
+  parts_.loop.post_at(base::now() + kCallsLook, [this, call, done, deadline] { serve_held(call, done, deadline); });
+}
+
 void LiveBackups::serve(rpc::Call call, const Answered& done) {
+  call.op == rpc::Op::kBackup ? serve_held(call, done, base::now() + kHeldWaitMax) : serve_now(std::move(call), done);
+}
+
+void LiveBackups::serve_now(rpc::Call call, const Answered& done) {
   std::shared_ptr<Backups> backups;
   {
     const base::MutexLock lock(mutex_);
-    if (is_replacing_) return deferred_.push_back([this, call = std::move(call), done] { serve(call, done); });
+    if (is_replacing_) return deferred_.push_back([this, call = std::move(call), done] { serve_now(call, done); });
     ++calls_;
     backups = current_;
   }

@@ -29,6 +29,8 @@ class LiveBackups {
   void freeze() { lane_.stop(); }
 
  private:
+  void serve_held(const rpc::Call& call, const Answered& done, base::Micros deadline);
+  void serve_now(rpc::Call call, const Answered& done);
   void replace();
 
   std::atomic<bool> held_{false};
