@@ -17,7 +17,7 @@ db = sqlite3.connect("app.db", timeout=100, isolation_level=None)
 db.execute("CREATE TABLE IF NOT EXISTS t(who, n)")
 print("token" if "HQL_JOIN_TOKEN" in os.environ else "ready", flush=True)
 count = 0
-while not select.select([sys.stdin], [], [], 0.01)[0]:
+while not select.select([sys.stdin], [], [], 0.03)[0]:
     db.execute("INSERT INTO t VALUES (?, ?)", (sys.argv[1], count))
     count += 1
 assert db.execute("SELECT count(*) FROM t WHERE who = ?", (sys.argv[1],)).fetchone() == (count,)
