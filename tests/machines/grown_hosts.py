@@ -60,9 +60,10 @@ class Host:
     def crash(self):
         """As a power cut: the other machines get no reset."""
         self.network.plug(False)
-        self.network.kill_processes()
         if self.process:
+            self.process.kill()  # it may not have entered the network yet
             self.process.wait()
+        self.network.kill_processes()
         self.process = None
         self.network.plug(True)
 
