@@ -100,14 +100,38 @@ base::Result<MemberAddresses> spread_secret(const node::Config& config, const Ro
   }
 }
 
+Rotation resumed(Rotation rotation) {
+  tell_user("going on with the rotation of " + rotation.key + " that has begun");
+  return rotation;
+}
+
 Rotation rotation_of(const std::string& key, const std::string& current, const std::string& previous) {
-  if (previous.empty()) return {key, current, random_secret()};
-  tell_user("going on with the rotation of " + key + " that has begun");
-  return {key, previous, current};
+  return previous.empty() ? Rotation{key, current, random_secret()} : resumed({key, previous, current});
+}
+
+// Members with lower ids get the new value before this node does, so the value is saved first. A saved value is used again only if a member
+// refuses a fresh value: otherwise it may be old, and have leaked with the secret that it replaces.
+base::Result<Rotation> prepare_rotation(const node::Config& config, const std::string& key, const std::string& current,
+                                        const std::string& previous) {
+  const Rotation rotation = rotation_of(key, current, previous);
+  if (!previous.empty()) return rotation;
+  const std::string name = key + server::kSavedNextSuffix;
+  HQL_ASSIGN(members, running_members(config));
+  const base::Status accepted = run_step(config, members, rotation, "check");
+  if (accepted) {
+    HQL_TRY(server::edit_saved_settings(config.data_dir, [&](base::Json& saved) { saved[name] = rotation.new_value; }));
+    return rotation;
+  }
+  HQL_ASSIGN(saved, server::read_saved_settings(config.data_dir));
+  const base::Json next = saved.value(name, base::Json());
+  if (accepted.error().code != Code::kRefused || !next.is_string()) return accepted.error();
+  const Rotation interrupted{key, current, next.get<std::string>()};
+  HQL_TRY(run_step(config, members, interrupted, "check"));
+  return resumed(interrupted);
 }
 
 base::Status rotate_raft(const node::Config& config) {
-  const Rotation rotation = rotation_of("secret_raft", config.secret_raft, config.secret_raft_previous);
+  HQL_ASSIGN(rotation, prepare_rotation(config, "secret_raft", config.secret_raft, config.secret_raft_previous));
   HQL_ASSIGN(members, spread_secret(config, rotation));
   HQL_TRY(run_step(config, members, rotation, "finish"));
   tell_user("all " + std::to_string(members.size()) +
@@ -120,13 +144,20 @@ bool is_password_of_cluster(const node::Config& config) {
   return saved && server::settings_in(*saved).contains("secret_api");
 }
 
-base::Status rotate_api(const Parsed& parsed, const node::Config& config) {
-  const Rotation rotation = rotation_of("secret_api", config.secret_api, config.secret_api_previous);
-  const base::Json both = {{"secret_api", rotation.new_value}, {"secret_api_previous", rotation.old_value}};
-  if (is_password_of_cluster(config))
+base::Result<Rotation> spread_password(const node::Config& config) {
+  if (is_password_of_cluster(config)) {
+    const Rotation rotation = rotation_of("secret_api", config.secret_api, config.secret_api_previous);
+    const base::Json both = {{"secret_api", rotation.new_value}, {"secret_api_previous", rotation.old_value}};
     HQL_TRY(change_cluster_settings(config, {{"set", both}}, kSecretAskMs));
-  else
-    HQL_TRY(spread_secret(config, rotation));
+    return rotation;
+  }
+  HQL_ASSIGN(rotation, prepare_rotation(config, "secret_api", config.secret_api, config.secret_api_previous));
+  HQL_TRY(spread_secret(config, rotation));
+  return rotation;
+}
+
+base::Status rotate_api(const Parsed& parsed, const node::Config& config) {
+  HQL_ASSIGN(rotation, spread_password(config));
   tell_user("all nodes accept this new secret_api and the old one. When your clients have it, run `hiqlite secret" +
             config_option(parsed) + " --finish`");
   std::puts(rotation.new_value.c_str());

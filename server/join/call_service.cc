@@ -256,11 +256,12 @@ base::Result<Json> CallService::change_secret(const Json& request) {
   if (!has_next && (step == "finish" || secret.current() != text_member(request, "old")))
     return base::make_error(Code::kRefused, "it has another " + key + ", from a rotation that has not ended; run `" +
                                                 "hiqlite secret --rotate " + key.substr(key.find('_') + 1) +
-                                                "` on the member with the lowest id");
+                                                "` on that node");
   if (step == "check" || (step == "begin" && has_next)) return Json::object();
   HQL_TRY(edit_saved_settings(config.data_dir, [&](Json& saved) {
     saved[key + "_previous"] = step == "begin" ? secret.current() : "";
     saved[key] = next;
+    saved.erase(key + kSavedNextSuffix);
   }));
   HQL_TRY(secrets_.reload());
   if (accepted().current() == next && accepted().others().empty() == (step == "finish")) return Json::object();

@@ -17,6 +17,7 @@ inline constexpr char kSavedJoining[] = "joining_token";     // id of the token,
 inline constexpr char kSavedLasting[] = "by_lasting_token";  // true: such a token has admitted the node
 inline constexpr char kSavedVersion[] = "settings_version";  // of the cluster's settings (server/cluster/settings.h)
 inline constexpr char kSavedNames[] = "settings_keys";       // which keys those are
+inline constexpr char kSavedNextSuffix[] = "_next";          // of a secret: the value that a rotation is spreading
 
 std::string saved_settings_path(const std::string& data_dir);
 // Empty: there is no such file. kConfig: it cannot be read, or is no JSON object.

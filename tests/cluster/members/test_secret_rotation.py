@@ -117,6 +117,27 @@ def an_interrupted_rotation_resumes(workspace):
     two.wait_for_voters(1, 2, 3)
 
 
+def a_rotation_resumes_before_its_own_node_has_the_value(workspace):
+    machines, _ = grown_cluster(workspace)
+    two, three = machines[1:]
+    files = [Path(machine.data_dir, "server.cluster") for machine in machines]
+
+    def saved(key):
+        return [json.loads(file.read_text()).get(key) for file in files]
+
+    for which, key in (("raft", "secret_raft"), ("api", "secret_api")):
+        old, unwritable = saved(key)[0], Path(two.data_dir, "server.cluster.tmp")
+        files[2].write_text(json.dumps(json.loads(files[2].read_text()) | {f"{key}_next": NEW}))  # no member has got this value
+        unwritable.mkdir()
+        assert "run this command again" in three.call("secret", "--rotate", which, code=None).stderr
+        new, *others = saved(key)
+        assert new not in (old, NEW) and others == [old, old]
+        unwritable.rmdir()
+        assert "going on with the rotation" in three.call("secret", "--rotate", which).stderr
+        assert saved(key) == [new] * 3 and saved(f"{key}_next") == [None] * 3
+    three.wait_for_voters(1, 2, 3)
+
+
 def variables_rotate_by_two_rolling_restarts(workspace):
     cluster = cluster_without_secrets(workspace).start(HQL_SECRET_RAFT=OLD, HQL_SECRET_API=OLD).wait_healthy()
     cluster.leader().execute("CREATE TABLE t(x)")
@@ -202,6 +223,7 @@ def release_0_4_knows_only_the_old_secret(workspace):
 
 
 SCENES = scenes(one_command_rotates_a_grown_cluster, files_are_reloaded,
-                slow=(an_interrupted_rotation_resumes, variables_rotate_by_two_rolling_restarts),
+                slow=(an_interrupted_rotation_resumes, a_rotation_resumes_before_its_own_node_has_the_value,
+                      variables_rotate_by_two_rolling_restarts),
                 soak=(only_pods_end_a_replaced_secret_by_themselves,),
                 outside=(release_0_4_knows_only_the_old_secret,), threads=(one_command_rotates_a_grown_cluster,))
