@@ -50,6 +50,7 @@ class Machine:
         self.folder = os.path.join(os.path.realpath(workspace.path), name)
         os.makedirs(self.folder)
         self.server = server
+        self.command = HIQLITE
         self.options = ["-c", server.config] if server else []
         self.launchers = []
 
@@ -89,7 +90,7 @@ class Machine:
         return done
 
     def hiqlite(self, command, *words, code=0, **environment):
-        return self.call(HIQLITE, command, *self.options, *words, code=code, **environment)
+        return self.call(self.command, command, *self.options, *words, code=code, **environment)
 
     def run(self, *words, db="app.db", options=(), code=0, **environment):
         return self.hiqlite("run", "--db", db, *options, "--", *words, code=code, **environment)
@@ -103,7 +104,7 @@ class Machine:
     def start(self, *words, db="app.db", options=()):
         """A launcher with pipes to its program. Standard error goes to log()."""
         with open(self.path("log"), "ab") as log:
-            self.launchers.append(subprocess.Popen([HIQLITE, "run", *self.options, "--db", db, *options, "--", *words], cwd=self.folder, text=True,
+            self.launchers.append(subprocess.Popen([self.command, "run", *self.options, "--db", db, *options, "--", *words], cwd=self.folder, text=True,
                                                    env=host_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log))
         return self.launchers[-1]
 
