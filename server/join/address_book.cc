@@ -8,6 +8,7 @@
 
 #include "server/cluster/cluster_entry.h"
 #include "server/join/hint.h"
+#include "server/join/token.h"
 #include "server/start/saved_settings.h"
 
 namespace server {
