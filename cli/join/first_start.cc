@@ -96,7 +96,8 @@ base::Status prepare_first_start(const Parsed& parsed, const node::Config& confi
     return base::make_error(base::Code::kConfig, std::string(kHintHostVariable) + " \"" + host +
                                                      "\": expected an IP address of this machine, or none");
   if (!host.empty() || parsed.has("restore")) HQL_TRY(server::make_data_dir(data_dir));
-  HQL_ASSIGN(turn, take_turn(data_dir, has_node));
+  const auto turn = take_turn(data_dir, has_node);
+  if (!turn) return turn.error();
   for (Waiting waiting(0); !has_node();) {
     if (const base::Status free = server::check_not_listed(data_dir); !free) {
       HQL_TRY(waiting.pause("the operator: " + free.error().message));

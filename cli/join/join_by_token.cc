@@ -236,7 +236,8 @@ base::Status join_by_token(const Parsed& parsed, const node::Config& config, con
     const auto now = server::read_saved_text(config.data_dir);
     return !now || *now != before || !server::is_vacant(config.data_dir);
   };
-  HQL_ASSIGN(turn, take_turn(config.data_dir, has_another_joined));
+  const auto turn = take_turn(config.data_dir, has_another_joined);
+  if (!turn) return turn.error();
   return has_another_joined() ? base::ok() : Applicant(std::move(token), own, config).join(members);
 }
 
