@@ -129,13 +129,19 @@ bool keeps_snapshot(sqlite3* db) {
   return has_open_cursor(db) || (has_running_statement(db) && only_running_statement(db) == nullptr);
 }
 
+CommitCaller commit_statement_kind(sqlite3_stmt* statement) {
+  const char* const sql = first_word_of(statement);
+  if (begins_with(sql, "RELEASE")) return CommitCaller::kRelease;
+  return begins_with(sql, "COMMIT") || begins_with(sql, "END") ? CommitCaller::kCommit : CommitCaller::kOther;
+}
+
 CommitCaller running_commit_statement(sqlite3* db) {
   CommitCaller caller = CommitCaller::kOther;
   for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
     if (sqlite3_stmt_busy(at) == 0) continue;
-    const char* const sql = first_word_of(at);
-    if (begins_with(sql, "RELEASE")) return CommitCaller::kRelease;
-    if (begins_with(sql, "COMMIT") || begins_with(sql, "END")) caller = CommitCaller::kCommit;
+    const CommitCaller kind = commit_statement_kind(at);
+    if (kind == CommitCaller::kRelease) return kind;
+    if (kind == CommitCaller::kCommit) caller = kind;
   }
   return caller;
 }

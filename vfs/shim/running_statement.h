@@ -40,6 +40,8 @@ enum class CommitCaller : std::uint8_t {
 CommitCaller commit_caller(sqlite3* db);
 // Whether that is kReset or kBlob.
 bool driver_ignores_commit(sqlite3* db);
+// kCommit, kRelease or kOther, by its text.
+CommitCaller commit_statement_kind(sqlite3_stmt* statement);
 // kCommit, kRelease or kOther, also while a virtual table writes inside that statement. A COMMIT that was busy counts until it is reset.
 CommitCaller running_commit_statement(sqlite3* db);
 

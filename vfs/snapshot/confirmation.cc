@@ -1,6 +1,7 @@
 // See confirmation.h.
 #include "vfs/snapshot/confirmation.h"
 
+#include "base/log.h"
 #include "vfs/boundary.h"
 #include "vfs/shim/held_commit.h"
 #include "vfs/shim/last_error.h"
@@ -39,6 +40,17 @@ Ending find_ending(sqlite3* db, const SqliteFields* fields) {
   return ending;
 }
 
+// Whether SQLite rolls back because the commit has failed in another database. Plain SQLITE_BUSY leaves a transaction open.
+bool commit_has_failed(sqlite3* db) {
+  const SqliteFields* const fields = SqliteFields::of_host();
+  if (fields == nullptr) return false;
+  for (sqlite3_stmt* at = sqlite3_next_stmt(db, nullptr); at != nullptr; at = sqlite3_next_stmt(db, at)) {
+    if (sqlite3_stmt_busy(at) == 0 || commit_statement_kind(at) == CommitCaller::kOther) continue;
+    if (const int code = fields->result_of(at); code != SQLITE_OK && code != SQLITE_BUSY) return true;
+  }
+  return false;
+}
+
 }  // namespace
 
 bool rolls_back_under_reader(const ShimConnection& connection) {
@@ -63,9 +75,15 @@ void check_unwritten_changes(ShimConnection& connection) {
   if (caller != CommitCaller::kCommit && caller != CommitCaller::kRelease) return;
   const NodeUse use(*connection.node);
   const auto is_overtaken = [&] {
-    if (may_change_other_database(connection)) return 0;  // the changed rows may be there, and committed
+    if (commit_has_failed(db)) return 0;
     const base::Result<Tip> tip = connection.database->tip(connection, {});
-    return (tip ? tip->digest != connection.tip.digest : is_busy(tip.error())) ? 1 : 0;
+    if (tip ? tip->digest == connection.tip.digest : !is_busy(tip.error())) return 0;
+    if (!may_change_other_database(connection)) return 1;
+    // The changed rows may be there, and committed. After an error the program would repeat them.
+    base::tell_once("hiqlite: database " + connection.name +
+                    ": a transaction has lost its write lock, and has changed only attached databases. It commits, as "
+                    "if it had come before the other writers");
+    return 0;
   };
   if (use && boundary(has_attached_database(db) ? 0 : 1, is_overtaken) != 0) connection.view.lock_was_broken = true;
 }
@@ -93,9 +111,10 @@ void confirm_result(ShimConnection& connection) {
   // Not a BUSY code: SQLite would take the lock again, and nobody would hear of it.
   connection.failure.untold = base::Error{base::Code::kLostWrite, {}};  // as above
   connection.failure.untold = base::make_error(
-      base::Code::kLostWrite, "database " + connection.name +
-                                  ": the last transaction has seen one that then failed (pipeline=full), so its "
-                                  "rows and errors do not count; run it again");
+      base::Code::kLostWrite,
+      "database " + connection.name + ": the last transaction " +
+          (snapshot.saw_pending ? "has seen one that then failed (pipeline=full)" : "has lost its write lock") +
+          ", so its rows and errors do not count; run it again");
 }
 
 int confirm_empty_commit(ShimConnection& connection) {

@@ -112,6 +112,21 @@ TEST_F(ShimEarlyHolder, OvertakenHolderWithAnAttachedDatabase_FailsUnlessItsChan
   expect_sound();
 }
 
+// BEGIN IMMEDIATE locks both databases. The program has heard of the failure from its COMMIT.
+TEST_F(ShimEarlyHolder, OvertakenHolderWhoseCommitFailsInAnotherDatabase_CanRunAgain) {
+  ASSERT_EQ(Db("other.db").exec("CREATE TABLE archive(a)"), SQLITE_OK);
+  Db& db = connect();
+  ASSERT_EQ(db.exec("ATTACH 'file:other.db?vfs=hiqlite' AS other"), SQLITE_OK);
+  const std::string move = "BEGIN IMMEDIATE; INSERT INTO archive VALUES (1);";
+  ASSERT_EQ(db.exec(move), SQLITE_OK);
+  world.gate().foreign_commit("app.db", "UPDATE account SET balance = -1");
+  world.settle();
+  EXPECT_EQ(db.exec("COMMIT"), kLeaseLost);
+  EXPECT_EQ(db.exec(move + "COMMIT"), SQLITE_OK) << db.message();
+  EXPECT_EQ(db.rows("SELECT count(*) FROM archive"), "1");
+  expect_sound();
+}
+
 TEST_F(ShimEarlyHolder, SelfContainedWrite_DelaysOnlyTheReadsOfItsHooks) {
   Db& db = connect();
   Db& second = connect();
