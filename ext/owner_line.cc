@@ -137,6 +137,7 @@ class Line final : public vfs::OwnerLine {
       return cut ? base::make_error(Code::kNotStarted, "the owner of the node has gone") : why;
     };
     if (!old_owner_) {
+      if (!owner_knows_fences_) request.fence = 0;
       const Micros silent_at = base::now() + timeout * base::kMillisecond + vfs::kOutcomeGrace;
       const auto ends = [&] { return base::now() >= silent_at || (wait.give_up && wait.give_up()); };
       const rpc::Call call{.op = rpc::Op::kTakeTurn,
@@ -158,6 +159,10 @@ class Line final : public vfs::OwnerLine {
             Code::kTimeout, "database " + database_ + ": the process that owns the node of " + owner_->traits().name +
                                 " does not answer; it may be stopped or overloaded. Nothing was written");
       if (!client::is_older_node(reply.error())) return gone_if_cut(reply.error());
+      if (request.fence != 0) {
+        owner_knows_fences_ = false;
+        return ask_for_lock(db, request, time, wait);
+      }
       old_owner_ = true;
     }
     // Such an owner cannot end a wait early.
@@ -243,6 +248,7 @@ class Line final : public vfs::OwnerLine {
     HQL_ASSIGN(line, net::LocalClient::connect(owner_->traits().name + "/sock", timeout_ms + kGraceMs));
     line_ = std::move(line);
     old_owner_ = false;
+    owner_knows_fences_ = true;
     return {};
   }
 
@@ -259,7 +265,8 @@ class Line final : public vfs::OwnerLine {
   const std::string database_;
   server::Mark mark_;
   std::unique_ptr<net::LocalClient> line_;
-  bool old_owner_ = false;  // it does not know kTakeTurn
+  bool old_owner_ = false;          // it does not know kTakeTurn
+  bool owner_knows_fences_ = true;  // in a request for the lock; release 0.5 does not
   unsigned replaced_ = 0;
   Held held_ = Held::kNothing;
   // Of the last lock.

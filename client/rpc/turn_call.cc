@@ -17,7 +17,7 @@ constexpr std::uint8_t kNoMode = 0xff;
 constexpr std::size_t kOriginSize = 24;
 constexpr std::size_t kTurnOverhead = 160;  // about what a turn takes besides its patches
 constexpr std::size_t kPatchHeadMax = 9;
-enum LockFlag : std::uint8_t { kReserves = 1, kMigrates = 2 };
+enum LockFlag : std::uint8_t { kReserves = 1, kMigrates = 2, kFenced = 4 };
 enum ChangeFlag : std::uint8_t { kAlone = 1, kOfExecutor = 2, kOthersWait = 4 };
 enum CommitFlag : std::uint8_t { kPublished = 1, kHasDigest = 2, kHasHeader = 4 };
 
@@ -48,7 +48,9 @@ Result<std::shared_ptr<const vfs::Layer>> read_layer(Reader& in) {
 base::Bytes encode(const vfs::LockRequest& wish) {
   Writer out;
   out.u8(wish.mode ? static_cast<std::uint8_t>(*wish.mode) : kNoMode);
-  out.u8(static_cast<std::uint8_t>((wish.reserves ? kReserves : 0) | (wish.migrates ? kMigrates : 0)));
+  out.u8(static_cast<std::uint8_t>((wish.reserves ? kReserves : 0) | (wish.migrates ? kMigrates : 0) |
+                                   (wish.fence != 0 ? kFenced : 0)));
+  if (wish.fence != 0) out.u64(wish.fence);
   return out.take();
 }
 
@@ -56,8 +58,11 @@ Result<vfs::LockRequest> decode_lock_request(base::ByteView bytes) {
   Reader in(bytes);
   const std::uint8_t mode = in.u8();
   const std::uint8_t flags = in.u8();
-  if (!in.at_end() || (mode > kModeMax && mode != kNoMode) || flags > (kReserves | kMigrates)) return malformed();
   vfs::LockRequest wish;
+  if ((flags & kFenced) != 0) wish.fence = in.u64();
+  if (!in.at_end() || (mode > kModeMax && mode != kNoMode) || flags > (kReserves | kMigrates | kFenced) ||
+      ((flags & kFenced) != 0 && wish.fence == 0))
+    return malformed();
   if (mode != kNoMode) wish.mode = static_cast<vfs::PipelineMode>(mode);
   wish.reserves = (flags & kReserves) != 0;
   wish.migrates = (flags & kMigrates) != 0;

@@ -90,6 +90,7 @@ void expect_golden_value(const std::string& name, const Value& value, base::Resu
 TEST(Golden, LockRequest_IsVersion1) {
   expect_golden_value("turn_wish_v1", turn_samples::wish(), rpc::decode_lock_request);
   expect_golden_value("turn_wish_default_v1", vfs::LockRequest(), rpc::decode_lock_request);
+  expect_golden_value("turn_wish_fenced_v1", vfs::LockRequest{.fence = 0x0123456789abcdef}, rpc::decode_lock_request);
 }
 
 TEST(Golden, Turn_IsVersion1) { expect_golden_value("turn_v1", turn_samples::turn(), rpc::decode_turn); }

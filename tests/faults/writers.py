@@ -7,7 +7,7 @@ import contextlib
 import functools
 import sqlite3
 
-from client import Client
+from client import FENCED, Client
 from history import FAILED
 from sightings import WORD
 from workloads import READ, WRITE
@@ -38,25 +38,27 @@ INCREMENTS = {
     "increment by upsert": "INSERT INTO tally VALUES (1, 1, ?1) ON CONFLICT DO UPDATE SET n = n + 1, word = ?1",
 }
 PLAIN_INSERT, SECOND_CONNECTION = "INSERT without a key", "increment through a second connection"
+LOST_FENCE = "write with a lost fence"
 ENDS = ("COMMIT", "ROLLBACK")
 
 
 class Writers(Client):
     THREADS = 3
-    COUNTED = (PLAIN_INSERT, "claim", "UPDATE", "read-modify-write", *INCREMENTS, SECOND_CONNECTION)
+    COUNTED = (PLAIN_INSERT, "claim", "UPDATE", "read-modify-write", *INCREMENTS, SECOND_CONNECTION, LOST_FENCE)
     SIGHTINGS = (*CLAIMS, *PROBES, *(f"{what} before {end}" for what in ("read", "UNIQUE error") for end in ENDS))
 
     def connect(self):
         super().connect()
         self.one("PRAGMA foreign_keys = ON")
         self.second = self.open(self.URI)
+        self.former_holder = self.open(self.URI + "&fence=1:ended")
         return True
 
     def pause(self):
         return self.app.stopping.wait((BEAT_NS - self.clock.now() % BEAT_NS) / 1e9)
 
     def step(self):
-        common = [self.insert_without_key, self.update, self.update, self.increment_through_second_connection]
+        common = [self.insert_without_key, self.update, self.update, self.increment_through_second_connection, self.insert_with_lost_fence]
         self.rng.choice([*self.self_contained_writes(), *self.transactions(), *2 * common])(f"beat-{self.clock.now() // BEAT_NS}")
         return True
 
@@ -90,6 +92,19 @@ class Writers(Client):
         word = self.word()
         with self.operation("insert", word, "add", 1, how=PLAIN_INSERT):
             self.one("INSERT INTO inserts VALUES (?)", word)
+
+    def insert_with_lost_fence(self, _):
+        """A writer that began behind it would get HQL_FENCED too, which is a violation there."""
+        word = self.word()
+        try:
+            with self.operation("insert", word, "add", 1, how=LOST_FENCE):
+                self.one("INSERT INTO inserts VALUES (?)", word, on=self.former_holder)
+        except sqlite3.Error as error:
+            if error.sqlite_errorcode != FENCED:
+                raise
+            self.recorder.count(LOST_FENCE)
+        else:
+            self.violation("a write has committed without the lock of its fence", word)
 
     def claim(self, name, key):
         self.append_to("", key, *CLAIMS[name], "claim", name)

@@ -95,6 +95,7 @@ const PlantedBug kBugs[] = {
     {"successor_outlives_failure", "a group is proposed although the one before it has failed", {}},
     {"answered_before_published", "a commit returns before its node can read it", {}},
     {"proposed_on_old_parent", "a group is proposed again although another transaction came first", {}},
+    {"begins_on_other_fence", "a transaction begins behind one whose fence it does not have", {}},
     {"barrier_joins_group", "a transaction with commands or fences shares its entry", {}},
     {"begins_on_barrier", "a transaction begins on a pending barrier", {}, "vfs/pipeline/invariants.cc"},
     {"overtaken_in_flight", "an entry in flight is told not applied when something else is published", kShortLogs},

@@ -110,7 +110,8 @@ void SimImage::queue_for_turn(const TransactionPtr& transaction) {
                          .reserves = random_.chance(1, 8),
                          .deadline = deadline,
                          .patience = random_.chance(1, 2) ? kPatience : deadline - now,
-                         .since = now});
+                         .since = now,
+                         .fence = manner.fence_of_uri ? vfs::fence_id(transaction->work.joined) : 0});
 }
 
 // As a connection with a busy handler: it asks again until its deadline.
@@ -160,7 +161,8 @@ void SimImage::end_or_resend(const TransactionPtr& transaction, vfs::Outcome out
   ask_lock(transaction, {.mode = transaction->mode,
                          .deadline = transaction->work.deadline,
                          .patience = left,
-                         .since = vfs::LockRequest::kBeforeAll});
+                         .since = vfs::LockRequest::kBeforeAll,
+                         .fence = transaction->work.manner.fence_of_uri ? vfs::fence_id(transaction->work.joined) : 0});
 }
 
 void SimImage::begin_on(const TransactionPtr& transaction, const vfs::Tip& tip) {

@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/os/posix_env.h"
 #include "vfs/boundary.h"
+#include "vfs/pipeline/fence.h"
 #include "vfs/process/launcher_fence.h"
 #include "vfs/shim/held_commit.h"
 #include "vfs/shim/interrupt.h"
@@ -76,6 +77,7 @@ base::Result<Tip> ConnectionLock::ask(LockRequest request, const LockWait& wait)
   request.single_threaded = is_single_threaded();
   request.migrates = connection_.is_executor() ? connection_.mark->migrates
                                                : connection_.fence && connection_.fence->lock == kExclusiveInitLock;
+  if (connection_.fence) request.fence = fence_id(with_fence({}, *connection_.fence));
   auto tip =
       connection_.database->lock(connection_, request, {[&] { return node.stopped() || wait.give_up(); }, wait.extend});
   if (!tip && node.stopped()) return node.stopped_error();
@@ -181,6 +183,8 @@ std::optional<Tip> ConnectionLock::before_read() {
     connection_.failure.rollback_failed = false;
     if (guess_.transaction_writes() && !(tip = reserve())) guess_.give_up();
     if (!tip) catch_up(connection_);
+  } else if (bool& has_queried = connection_.failure.has_queried; !has_queried && guess_.found() != nullptr) {
+    has_queried = !begins_with(first_word_of(guess_.found()), "PRAGMA");
   }
   if (!tip && early_refusal_ == SQLITE_OK) locals_->early.await_their_base(connection_);
   if (is_explicit) guess_.begin_transaction(base::now());
@@ -251,6 +255,7 @@ int ConnectionLock::lock() {
   if (rc != SQLITE_OK) return rc;
   sqlite3* const db = connection_.db;
   const bool is_explicit = db != nullptr && (sqlite3_get_autocommit(db) == 0 || guess_.statement_begins());
+  if (is_explicit) connection_.failure.note_explicit_write(sqlite3_get_autocommit(db) == 0);
   if (!is_explicit && !connection_.is_executor())
     rc = check_autocommit_write(connection_, guess_.statement_changes_rows());
   if (rc != SQLITE_OK) {

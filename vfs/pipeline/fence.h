@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/bytes.h"
+#include "base/checksum.h"
 
 namespace vfs {
 
@@ -27,6 +28,9 @@ inline base::Bytes with_fence(base::ByteView joined, const Fence& fence) {
   out.raw(in.raw(in.remaining()));
   return out.take();
 }
+
+// Tells one fence from another in a LockRequest. 0: `joined` is empty.
+inline std::uint64_t fence_id(base::ByteView joined) { return joined.empty() ? 0 : base::xxh3(joined) | 1; }
 
 // Whether `joined` has more than one fence. Transactions that have no more can share an entry, if their fence is the same.
 inline bool has_more_than_fence(base::ByteView joined) {

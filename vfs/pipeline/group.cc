@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "vfs/pipeline/fence.h"
+
 namespace vfs {
 
 const Layer::Page* Layer::find(pages::PageNo page) const {
@@ -16,6 +18,7 @@ Group::Group(std::uint64_t number, const Change& first, base::Micros now)
     : state(first.alone ? State::kClosed : State::kOpen),
       layer(std::make_shared<const Layer>(Layer{number, {}})),
       header(first.tx.header),
+      fence(first.alone ? 0 : fence_id(header.joined)),
       alone(first.alone),
       of_executor(first.of_executor),
       deadline(first.deadline),

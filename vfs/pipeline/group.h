@@ -42,6 +42,7 @@ struct Group {
   std::vector<std::function<void(bool committed)>> watchers;  // transactions that wait to read its pages
   std::size_t bytes = 0;                                      // of the patches
   std::size_t frames = 0;                                     // that it will add to the -wal
+  std::uint64_t fence = 0;                                    // fence_id() of its members, unless it is a barrier
   bool alone = false;
   bool of_executor = false;
   bool others_wait = false;  // what its last member knew

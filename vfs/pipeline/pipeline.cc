@@ -80,6 +80,8 @@ bool Pipeline::admits(const Files& files) const {
   std::size_t bytes = 0;
   for (const Group& group : groups_) {
     if (bars(group) || group.members.size() >= kMembersMax) return false;
+    // Its lock may have ended. Only a transaction that would then fail anyway may begin on it.
+    if (group.fence != 0 && group.fence != lock_.next_fence() && !PLANTED_BUG("begins_on_other_fence")) return false;
     bytes += group.bytes;
   }
   return bytes < kPendingBytesMax && pending_frames() < kPendingFramesMax;
@@ -234,7 +236,6 @@ void Pipeline::decided(std::uint64_t number, Outcome outcome) {
   groups_.pop_front();
   base::Error why = failure.error;
   if (failure.kind == OutcomeKind::kUnknown) why = error(Code::kNoQuorum, kPredecessorUnconfirmed);
-  if (why.code == Code::kFenced) why = error(Code::kLeaseLost, kPredecessorFailed);  // they may have no fence
   if (!PLANTED_BUG("successor_outlives_failure")) fail_from(0, why);
 }
 

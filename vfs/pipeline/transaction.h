@@ -43,6 +43,7 @@ struct LockRequest {
   base::Micros since = 0;            // a request that is repeated after SQLITE_BUSY keeps the time of the first. 0: now
   bool single_threaded = false;      // one thread has used all connections of this database in the asking process
   bool migrates = false;             // the connection belongs to the command of `hiqlite run --init-exclusive`
+  std::uint64_t fence = 0;           // fence_id() of the connection's fence
 };
 
 // The newest state of a database: its files, with the pending layers over them.

@@ -51,6 +51,8 @@ class WriteLock {
   [[nodiscard]] bool holder_migrates() const { return !is_free() && held_.migrates; }
   // The mode of the holder, or else of the first candidate.
   [[nodiscard]] std::optional<PipelineMode> next_mode() const;
+  // LockRequest::fence of the first candidate, which must exist.
+  [[nodiscard]] std::uint64_t next_fence() const { return first_candidate()->request.fence; }
   // The last moment at which a writer waited. 0: none ever did.
   [[nodiscard]] base::Micros wanted_at(base::Micros now) const;
 

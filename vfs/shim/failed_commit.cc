@@ -84,13 +84,16 @@ void note_ignored_failure(ShimConnection& connection, CommitCaller caller, int c
 
 int check_autocommit_write(ShimConnection& connection, bool changes_rows) {
   CommitFailure& failure = connection.failure;
-  if (failure.keeps_open && failure.rollback_failed && !failure.uses_autocommit)
-    return report(
-        &connection,
-        base::make_error(base::Code::kLostWrite,
-                         "database " + connection.name +
-                             ": a failed ROLLBACK has ended the last transaction (pipeline=full), so this write would "
-                             "commit by itself; nothing was written, send BEGIN first or open a new connection"));
+  if (failure.keeps_open && failure.rollback_failed && failure.was_deferred) {
+    const std::string what = "database " + connection.name +
+                             ": a failed ROLLBACK has ended the last transaction (pipeline=full), so this write ";
+    if (!failure.uses_autocommit && !failure.follows_query)
+      return report(&connection, base::make_error(base::Code::kLostWrite,
+                                                  what + "would commit by itself; nothing was written, send BEGIN "
+                                                         "first or open a new connection"));
+    base::tell_once("hiqlite: " + what +
+                    "commits by itself; a driver that expects an open transaction needs a new connection");
+  }
   failure.uses_autocommit = failure.uses_autocommit || changes_rows;
   return SQLITE_OK;
 }

@@ -8,6 +8,7 @@
 #pragma once
 
 #include <optional>
+#include <utility>
 
 #include "base/result.h"
 
@@ -24,7 +25,17 @@ struct CommitFailure {
   int repeats = 0;                    // of its commit
   std::optional<base::Error> untold;  // a failure that no call could report; the next lock call does
   bool rollback_failed = false;       // and no transaction has begun since
-  bool uses_autocommit = false;       // the connection has changed rows outside a transaction
+
+  // Signs that the driver does not always keep a transaction open.
+  bool uses_autocommit = false;  // the connection has changed rows outside a transaction
+  bool has_queried = false;      // outside a transaction, since the last write transaction began
+  bool was_deferred = false;     // the last write transaction began without the write lock
+  bool follows_query = false;    // `has_queried` at its begin
+
+  void note_explicit_write(bool is_deferred) {
+    was_deferred = is_deferred;
+    follows_query = std::exchange(has_queried, false);
+  }
 
   void begin_transaction() {
     told = false;
@@ -35,8 +46,8 @@ struct CommitFailure {
 };
 
 // Before a write outside a transaction. A driver that always keeps a transaction open (JDBC, Python's autocommit=False) sends no BEGIN
-// after a failed ROLLBACK. Its writes would then commit one by one, so they are refused. Such a driver needs failed_commit=open;
-// without that, nothing is refused. Returns a SQLite code.
+// after a failed ROLLBACK. Its writes would then commit one by one, so they are refused. Such a driver needs failed_commit=open,
+// sends a deferred BEGIN, and runs nothing between its transactions. Any other connection may write. Returns a SQLite code.
 int check_autocommit_write(ShimConnection& connection, bool changes_rows);
 // Returns the code of an operation on the WAL, as SQLite must get it.
 int wal_code(ShimConnection& connection, int code);

@@ -23,7 +23,10 @@ def write_and_read(program, server):
     else:
         raise AssertionError("the node's error did not reach the program")
     server.execute("INSERT INTO t VALUES ('command')")
-    rows, query = ["plain", "sent", "committed", "command"], "SELECT key FROM t ORDER BY rowid"
+    ((token,),) = program.ask("SELECT hql_lock('job', ?)", PATIENCE_MS)
+    program.open("holder", f"file:hiqlite.db?vfs=hiqlite&fence={token}:job")
+    program.ask("INSERT INTO t VALUES ('fenced')", on="holder")
+    rows, query = ["plain", "sent", "committed", "command", "fenced"], "SELECT key FROM t ORDER BY rowid"
     assert program.ask(query, on="app") == [[row] for row in rows]
     assert read_plain(server.file(), query) == rows
     assert program.ask("SELECT hql_counter_get('n'), hql_cache_get('c', 'k')") == [[1, "v"]]

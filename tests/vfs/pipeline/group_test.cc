@@ -46,21 +46,30 @@ TEST_F(ShimGroup, TransactionsBehindAnEntry_ShareTheNextOne) {
 
 TEST_F(ShimGroup, OnlyTransactionsWithTheSameFence_ShareAnEntry) {
   std::vector<Db*> writers;
-  for (const std::string fence : {"&fence=7:job", "&fence=7:job", "&fence=8:job", "", ""})
+  for (const std::string fence : {"", "", "&fence=7:job", "&fence=7:job"})
     writers.push_back(&writer(kNext, "safe" + fence));
   std::vector<Job*> jobs{&in_flight(kFirst)};
   for (Db* const db : writers) jobs.push_back(&behind(*db, kNext));
   decide(Fate::kCommits);
   expect_codes(jobs, SQLITE_OK, SQLITE_OK);
-  EXPECT_EQ(entries(), before + 4);
+  EXPECT_EQ(entries(), before + 3);
   expect_sound();
 }
 
-TEST_F(ShimGroup, SuccessorsOfAFencedEntry_MayRunAgain) {
-  const auto jobs = pending(2);
+TEST_F(ShimGroup, LostFence_FailsOnlyTransactionsWithThatFence) {
+  Db& holder = writer(kFirst, "safe&fence=7:job");
+  Db& companion = writer(kNext, "safe&fence=7:job");
+  std::vector<Db*> others;
+  for (const char* const mode : {"safe", "full", "safe&fence=8:job", "safe&fence=7:other"})
+    others.push_back(&writer(kNext, mode));
+  std::vector<Job*> fenced{&in_flight(holder, kFirst), &behind(companion, kNext)};
+  std::vector<Job*> waiting;
+  for (Db* const db : others) waiting.push_back(&start(*db, kNext));
   world.gate().decide_held(
       vfs::Outcome{vfs::OutcomeKind::kNotApplied, {}, base::make_error(Code::kFenced, "because of the test")});
-  expect_codes(jobs, base::extended_code(Code::kFenced), kLeaseLost);
+  expect_codes(fenced, base::extended_code(Code::kFenced), base::extended_code(Code::kFenced));
+  expect_codes(waiting, SQLITE_OK, SQLITE_OK);
+  EXPECT_EQ(values(), "next next next next");
   expect_sound();
 }
 

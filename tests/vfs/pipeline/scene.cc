@@ -124,9 +124,9 @@ Db& Scene::writer(const std::string& sql, const std::string& mode) {
   return db;
 }
 
-Job& Scene::in_flight(const std::string& sql) {
+Job& Scene::in_flight(Db& db, const std::string& sql) {
   world.gate().hold_next();
-  Job& job = start(first, sql);
+  Job& job = start(db, sql);
   EXPECT_TRUE(eventually([&] { return world.gate().holds() || job.is_done(); }));
   EXPECT_FALSE(job.is_done()) << sql << ": " << job.answer();
   return job;

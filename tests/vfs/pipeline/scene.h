@@ -91,7 +91,8 @@ class Scene {
   Db& writer(const std::string& sql, const std::string& mode = "safe");
 
   // Returns when the entry of `sql` is in flight.
-  Job& in_flight(const std::string& sql);
+  Job& in_flight(Db& db, const std::string& sql);
+  Job& in_flight(const std::string& sql) { return in_flight(first, sql); }
   // Returns when the work is done or waits.
   Job& start(std::function<Answer()> work);
   Job& start(Db& db, const std::string& sql);

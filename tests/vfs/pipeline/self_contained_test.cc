@@ -194,32 +194,41 @@ TEST_F(ShimSelfContained, AttachInsideAFailedTransaction_NeverAsksForASecondCopy
   expect_sound();
 }
 
+constexpr const char* kDeferredLook = "BEGIN; UPDATE item SET n = n + 1; SELECT * FROM item; ROLLBACK";
+
+// The habit of JDBC and of Python's autocommit=False: a deferred BEGIN, and nothing between two transactions.
 TEST_F(ShimSelfContained, FailedRollback_RefusesAutocommitWritesIfTheDriverMayExpectATransaction) {
-  const char* const look = "BEGIN IMMEDIATE; SELECT * FROM item; ROLLBACK";
   const std::string insert = "INSERT INTO other VALUES (1);";
-  for (const std::string begin : {"BEGIN;", "BEGIN IMMEDIATE;"}) {
+  for (const char* const before : {"CREATE TABLE setup(a); DROP TABLE setup; PRAGMA user_version",
+                                   "SELECT * FROM other; BEGIN; DELETE FROM other; COMMIT"}) {
     Db& db = connect("full&failed_commit=open");
-    ASSERT_EQ(db.exec("CREATE TABLE setup(a); DROP TABLE setup; BEGIN; DELETE FROM other; COMMIT"), SQLITE_OK);
-    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
-    EXPECT_EQ(db.exec(insert), kLostWrite);
+    ASSERT_EQ(db.exec("BEGIN; DELETE FROM other; COMMIT"), SQLITE_OK);
+    ASSERT_EQ(db.exec(before), SQLITE_OK);
+    ASSERT_EQ(behind_ghost(db, kDeferredLook, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
+    EXPECT_EQ(db.exec(insert), kLostWrite) << before;
     EXPECT_EQ(db.exec(insert), kLostWrite);
     EXPECT_EQ(first.exec(kRestock), SQLITE_OK);
     EXPECT_EQ(db.rows("SELECT count(*) FROM other"), "0");
-    EXPECT_EQ(db.exec(begin + insert + "COMMIT"), SQLITE_OK);
-    EXPECT_EQ(db.exec(insert), SQLITE_OK);
-    // Now the program is known to write outside transactions.
-    ASSERT_EQ(behind_ghost(db, look, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
+    EXPECT_EQ(db.exec("BEGIN;" + insert + "COMMIT"), SQLITE_OK);
     EXPECT_EQ(db.exec(insert), SQLITE_OK);
   }
-  Db& aware = connect("full&failed_commit=rollback");
-  ASSERT_EQ(behind_ghost(aware, look, Fate::kFails).code, kLeaseLost);
-  EXPECT_EQ(aware.exec(insert), SQLITE_OK);
-  Db& reader = connect("full&failed_commit=open");
-  ASSERT_EQ(behind_ghost(reader, look, Fate::kFails).code, SQLITE_BUSY_RECOVERY);
-  EXPECT_EQ(reader.exec("BEGIN; SELECT * FROM other; COMMIT;" + insert), SQLITE_OK);
-  Db& db = connect("full&failed_commit=open");
-  ASSERT_EQ(behind_ghost(db, look, Fate::kCommits).code, SQLITE_OK);
-  EXPECT_EQ(db.exec(insert), SQLITE_OK);
+  expect_sound();
+}
+
+TEST_F(ShimSelfContained, FailedRollback_RefusesNothingOfOtherPrograms) {
+  const std::string insert = "INSERT INTO other VALUES (1);";
+  const auto writes_after = [&](const char* mode, const std::string& before, const char* look, Fate fate) {
+    Db& db = connect(mode);
+    EXPECT_EQ(db.exec(before), SQLITE_OK);
+    EXPECT_EQ(behind_ghost(db, look, fate).is_busy(), fate == Fate::kFails);
+    return db.exec(insert) == SQLITE_OK;
+  };
+  const char* const open = "full&failed_commit=open";
+  EXPECT_TRUE(writes_after(open, "", "BEGIN IMMEDIATE; SELECT * FROM item; ROLLBACK", Fate::kFails));
+  EXPECT_TRUE(writes_after(open, "SELECT * FROM other", kDeferredLook, Fate::kFails));
+  EXPECT_TRUE(writes_after(open, insert + "BEGIN; DELETE FROM other; COMMIT", kDeferredLook, Fate::kFails));
+  EXPECT_TRUE(writes_after(open, "", kDeferredLook, Fate::kCommits));
+  EXPECT_TRUE(writes_after("full&failed_commit=rollback", "", kDeferredLook, Fate::kFails));
   expect_sound();
 }
 
