@@ -1,7 +1,7 @@
 # Import and export of tables and databases, for the HTTP API and the command line.
 hql_library(transfer
   SOURCES
-    affinity.cc conversions.cc export.cc file_format.cc gunzip.cc import.cc options.cc output.cc report.cc row_import.cc row_memory.cc row_writer.cc
+    affinity.cc column_habits.cc conversions.cc export.cc file_format.cc gunzip.cc import.cc options.cc output.cc report.cc row_import.cc row_memory.cc row_writer.cc
     sqlite_file.cc supervised.cc table.cc
     csv/csv_dialect.cc csv/csv_file.cc csv/csv_header.cc csv/csv_layout.cc csv/csv_records.cc csv/csv_rows.cc csv/csv_text.cc
     csv/csv_types.cc csv/csv_values.cc

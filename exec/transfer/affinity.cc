@@ -37,13 +37,17 @@ void Affinities::check(const Row& row, Report& report) const {
   for (std::size_t i = 0; i < row.cells.size(); ++i) {
     const Cell& cell = row.cells[i];
     const std::size_t column = row.columns[i];
+    const TableColumn& own = table_.columns()[column];
+    if (own.kind == Kind::kBoolean && cell.type == SQLITE_INTEGER && !own.habit.word.empty())
+      report.warnings.add("the BOOLEAN column " + cited(own.name) + " has text such as " + cited(own.habit.word) +
+                              ", and got a number; a query for that text misses these rows",
+                          row.line);
     if (affinities_[column] == Affinity::kOther || (cell.type != SQLITE_TEXT && fits_real(cell.integer))) continue;
     const Cell value = stored(cell, column);
     if (value.type != cell.type)
       report.conversions.add(Conversion::kAffinity, {table_, column, row.line}, shown(cell).text, value);
-    else if (cell.type == SQLITE_TEXT && table_.columns()[column].kind == Kind::kBoolean)
-      report.warnings.add("the BOOLEAN column " + cited(table_.columns()[column].name) + " got text, not 1 or 0",
-                          row.line);
+    else if (cell.type == SQLITE_TEXT && own.kind == Kind::kBoolean && !own.habit.keeps_word(cell.text))
+      report.warnings.add("the BOOLEAN column " + cited(own.name) + " got text, not 1 or 0", row.line);
   }
 }
 

@@ -20,7 +20,7 @@ class Affinities {
 
   // The value that the column stores for this cell.
   [[nodiscard]] Cell stored(const Cell& cell, std::size_t column) const;
-  // Reports each value of the row that its column changes, and text in a BOOLEAN column.
+  // Reports each value of the row that its column changes, and each that is unlike the others of a BOOLEAN column.
   void check(const Row& row, Report& report) const;
 
  private:

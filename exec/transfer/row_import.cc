@@ -14,6 +14,7 @@
 #include "exec/rows.h"
 #include "exec/transaction.h"
 #include "exec/transfer/affinity.h"
+#include "exec/transfer/column_habits.h"
 #include "exec/transfer/row_readers.h"
 
 namespace exec::transfer {
@@ -31,6 +32,7 @@ base::Result<Table> read_table(sqlite3* db, const std::string& name) {
     const int hidden = sqlite3_column_int(row, 6);  // 1: of a virtual table; 2, 3: generated
     if (hidden != 1) columns.push_back({base::column_text(row, 1), type, kind_of(type), hidden != 0});
   }));
+  HQL_TRY(read_habits(db, name, columns));
   return Table(name, std::move(columns), views != 0);
 }
 

@@ -7,6 +7,7 @@
 
 #include "base/text/ascii.h"
 #include "base/text/utf8.h"
+#include "exec/transfer/csv/csv_text.h"
 #include "exec/transfer/report.h"
 
 namespace exec::transfer {
@@ -50,6 +51,11 @@ Kind kind_of(std::string_view declared_type) {
   if (has({"bool"})) return Kind::kBoolean;
   if (has({"enum"})) return Kind::kEnum;
   return !has({"blob"}) && has({"real", "floa", "doub", "dec", "num", "money"}) ? Kind::kNumber : Kind::kAny;
+}
+
+bool Habit::keeps_word(std::string_view text) const {
+  const auto pair_of = [](std::string_view each) { return each.size() == 1 ? 0 : true_or_false_in(each) ? 1 : 2; };
+  return !word.empty() && !has_number && boolean_in(text) && pair_of(text) == pair_of(word);
 }
 
 Table::Table(std::string name, std::vector<TableColumn> columns, bool is_view)

@@ -32,11 +32,22 @@ inline bool fits_real(std::int64_t integer) {
   return integer >= -kExactMax && integer <= kExactMax;
 }
 
+// What a table that exists shows about the values of a column (exec/transfer/column_habits.h).
+struct Habit {
+  std::string word = {};  // a truth value as text, such as "t"
+  bool has_number = false;
+  bool has_list = false;  // text such as "38,40"
+
+  // Whether the column has only words like this one: "f" goes with "t", and "false" does not.
+  [[nodiscard]] bool keeps_word(std::string_view text) const;
+};
+
 struct TableColumn {
   std::string name;
   std::string type;
   Kind kind = Kind::kUnknown;
   bool is_generated = false;
+  Habit habit = {};
 };
 
 inline constexpr char kIgnoreAdvice[] = "; the option `ignore` leaves a column out";

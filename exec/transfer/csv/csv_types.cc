@@ -105,7 +105,8 @@ class Fractions {
     return is_no_list_ || (is_fixed_ && count_ >= (digits_ > 1 ? kCountMin : kCountMinOfOneDigit));
   }
 
-  // Whether the values speak for decimals, although other columns have the other mark: 0,25, or 19,25 above 7,50.
+  [[nodiscard]] bool is_no_list() const { return is_no_list_; }
+  // 0,25, or 19,25 above 7,50. Lists can look like that too: 38,40 above 42,44.
   [[nodiscard]] bool look_like_amounts() const {
     return is_no_list_ || (is_fixed_ && digits_ > 1 && sizes_.size() > 1);
   }
@@ -143,8 +144,10 @@ struct ColumnSurvey {
 // The decimal marks that the columns of a file show.
 struct Marks {
   bool has_point = false;
+  bool has_sure_point = false;  // in amounts, or in a numeric column; 1.5 may be a version
   bool has_comma = false;
   bool has_sure_comma = false;
+  bool has_proven_comma = false;  // in a value that is no list, or in a column that has numbers
 };
 
 class TypeSurvey {
@@ -181,7 +184,7 @@ class TypeSurvey {
       if (options_.decimal == 0 && agrees) notation.decimals[i] = shown_mark(i);
       if (notation.decimals[i] == ',') notation.is_contested = false;
       // CsvValues warns of a file that has both marks.
-      if (options_.decimal == 0 && notation.decimals[i] == ',' && !marks.has_sure_comma && !marks.has_point &&
+      if (options_.decimal == 0 && notation.decimals[i] == ',' && !marks.has_proven_comma && !marks.has_point &&
           !has_semicolons())
         warn(warnings, i, columns_[i].fractions.first, "was read as a number in the column ",
              "; if it is a list, set the option `decimal` to a point");
@@ -196,6 +199,10 @@ class TypeSurvey {
 
  private:
   [[nodiscard]] Kind kind_at(std::size_t column) const { return table_.columns()[column].kind; }
+  [[nodiscard]] const Habit& habit_at(std::size_t column) const { return table_.columns()[column].habit; }
+  [[nodiscard]] bool has_lists(std::size_t column) const {
+    return habit_at(column).has_list && !habit_at(column).has_number;
+  }
   [[nodiscard]] bool has_semicolons() const { return layout_.dialect.separator == ';'; }
   [[nodiscard]] bool quotes_all() const { return !has_unquoted_ && has_quoted_text_; }
 
@@ -261,19 +268,29 @@ class TypeSurvey {
   [[nodiscard]] Marks shown_marks() const {
     Marks marks;
     for (std::size_t i = 0; i < columns_.size(); ++i) {
-      marks.has_point = marks.has_point || shown_mark(i) == '.';
-      if (shown_mark(i) != ',') continue;
+      const Fractions& fractions = columns_[i].fractions;
+      const bool is_numeric = kind_at(i) == Kind::kNumber;
+      if (shown_mark(i) == '.') {
+        marks.has_point = true;
+        if (is_numeric || fractions.look_like_amounts()) marks.has_sure_point = true;
+      }
+      if (shown_mark(i) != ',' || has_lists(i)) continue;
       marks.has_comma = true;
-      if (kind_at(i) == Kind::kNumber || columns_[i].fractions.are_surely_decimal()) marks.has_sure_comma = true;
+      if (is_numeric || fractions.are_surely_decimal()) marks.has_sure_comma = true;
+      if (is_numeric || fractions.is_no_list() || habit_at(i).has_number) marks.has_proven_comma = true;
     }
     return marks;
   }
 
-  // Whether the file shows that a column has lists or labels, although all its values can be numbers.
+  // Whether the file or the table shows that a column has lists or labels, although all its values can be numbers.
   [[nodiscard]] bool keeps_text(std::size_t column, const Marks& marks) const {
     const Fractions& fractions = columns_[column].fractions;
     const char shown = shown_mark(column);
-    if (shown == 0 || kind_at(column) == Kind::kNumber || fractions.look_like_amounts()) return false;
+    if (shown == 0 || kind_at(column) == Kind::kNumber) return false;
+    if (shown == ',' && has_lists(column)) return true;
+    const bool uses_points = layout_.dialect.separator == ',' ? marks.has_point : marks.has_sure_point;
+    if (shown == ',' && uses_points && !has_semicolons() && !marks.has_proven_comma) return true;
+    if (fractions.look_like_amounts()) return false;
     if (shown == ',') return fractions.twin || (marks.has_point && !has_semicolons());
     return marks.has_sure_comma && has_semicolons() && fractions.has_trailing_zero();
   }

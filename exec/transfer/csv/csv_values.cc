@@ -188,8 +188,16 @@ base::Result<Cell> CsvValues::of_possible_list(const CsvField& field, const Cell
 Cell CsvValues::of_boolean_column(const CsvField& field) {
   if (!field.is_quoted || layout_.quotes_texts || (layout_.header_line == 0 && notation_.quotes_all)) {
     const std::string_view text = trimmed(field.text);
-    if (const auto truth = options_.raw ? true_or_false_in(text) : boolean_in(text))
+    const TableColumn& column = table_.columns()[column_];
+    if (column.habit.keeps_word(text))
+      return options_.raw ? text_of(field.text) : Cell{.type = SQLITE_TEXT, .text = text};
+    if (const auto truth = options_.raw ? true_or_false_in(text) : boolean_in(text)) {
+      if (!table_.is_new() && !column.habit.has_number && column.habit.word.empty() && !true_or_false_in(text))
+        report_.warnings.add("the BOOLEAN column " + cited(column.name) +
+                                 " has no value to go by, so words became 1 and 0; the option `raw` keeps them",
+                             line_);
       return converted(Conversion::kBoolean, field, *truth);
+    }
     if (text.empty() && !options_.raw) return converted(Conversion::kNull, field, {});
   }
   return of_other_column(field);
@@ -201,7 +209,8 @@ Cell CsvValues::of_other_column(const CsvField& field) {
                        (mark != layout_.dialect.separator || has_needless_quotes(field, mark));
   const auto number = is_text ? std::nullopt : plain_number_in(field.text, mark);
   if (number) return converted_number(field, *number);
-  if (!field.is_quoted && options_.decimal == 0 && mark == '.' && plain_number_in(field.text, ','))
+  if (!field.is_quoted && options_.decimal == 0 && mark == '.' && plain_number_in(field.text, ',') &&
+      !table_.columns()[column_].habit.has_list)
     report_.warnings.add("a field that may have a decimal comma stayed text; the option `decimal` decides", line_);
   return text_of(field.text);
 }

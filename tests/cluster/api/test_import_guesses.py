@@ -165,6 +165,45 @@ def lists_in_integer_columns(workspace):
     node.cluster.stop()
 
 
+def evidence_of_file_and_table(workspace):
+    node = Node(workspace)
+
+    def table(schema, *values):
+        name = next(TABLES)
+        node.load(f"CREATE TABLE {name}({schema});" + "".join(f"INSERT INTO {name}(a) VALUES ({value});" for value in values))
+        return name
+
+    def stores(name, content, values, *warned, **options):
+        said = node.put(content, table=name, **options)["warnings"]
+        assert [row[0] for row in node.rows(name)][-len(values):] == values, (name, content)
+        assert len(said) == len(warned) and all(word in text for word, text in zip(warned, said, strict=True)), (content, said)
+
+    lists = ["38,40", "42,44", "46,50"]
+    commas, tabs = "a,b\n" + "".join(f'"{each}",{{}}\n' for each in lists), "a\tb\n" + "".join(f"{each}\t{{}}\n" for each in lists)
+    stores(next(TABLES), commas.format(1.5, 2.5, 3), lists, "keeps its text")
+    stores(next(TABLES), tabs.format(10.95, 11.95, 12.95), lists, "keeps its text")
+    stores(table("a, b REAL"), tabs.format(1.5, 2.5, 3), lists, "stayed text")
+    stores(next(TABLES), commas.format(1, 2, 3), [38.4, 42.44, 46.5], "if it is a list")
+    stores(next(TABLES), tabs.format("0,25", 2, 3), [38.4, 42.44, 46.5])
+    stores(table("a, b", "'34,36'"), tabs.format(1, 2, 3), lists)
+    stores(table("a, b", "'34,36'", 1.5), tabs.format(10.95, 11.95, 12.95), [38.4, 42.44, 46.5], "another with points")
+
+    for name in (table("a BOOLEAN", "'f'"), table("a BOOLEAN", *["NULL"] * 300, "'t'"), table("a boolean DEFAULT 'f'"),
+                 table("""a BOOLEAN CHECK ("a" IN ('t', 'f'))""")):
+        stores(name, "a\nt\nf\n", ["t", "f"], replace="")
+    stores(table("a BOOLEAN", "'true'"), '"a"\n"false"\n', ["false"])
+    stores(table("a BOOLEAN", "'t'"), "a\ntrue\n", [1], 'has text such as "t"')
+    stores(table("a BOOLEAN", "'t'"), '{"a":true}', [1], 'has text such as "t"')
+    stores(table("a BOOLEAN", "'t'", *["NULL"] * 300, 1), "a\nt\n", [1], 'has text such as "t"')
+    stores(table("a BOOLEAN"), "a\nt\n", [1], "`raw`")
+    for name in (table("a BOOLEAN", 0), table("a BOOLEAN DEFAULT 0"), table("a BOOLEAN DEFAULT 'f'", 1), table("a BOOLEAN CHECK (a IN (0, 1))")):
+        stores(name, "a\nt\n", [1])
+    stores(table("a BOOLEAN"), "a\ntrue\n", [1])
+    node.load("CREATE TABLE keyed(a BOOLEAN, k PRIMARY KEY) WITHOUT ROWID; INSERT INTO keyed VALUES ('t', 1)")
+    stores("keyed", "a,k\nf,2\n", ["f"])
+    node.cluster.stop()
+
+
 def columns_of_type_any(workspace):
     node = Node(workspace)
     node.load("CREATE TABLE exact(a ANY) STRICT; CREATE VIEW broken AS SELECT * FROM absent;")
@@ -253,4 +292,4 @@ def gzip_and_exports(workspace):
 
 
 SCENES = scenes(lists_in_integer_columns, columns_of_type_any, options_that_name_no_column, types_and_keys,
-                slow=(separators_and_quotes, headers, numbers_and_words, gzip_and_exports), memory=True)
+                slow=(evidence_of_file_and_table, separators_and_quotes, headers, numbers_and_words, gzip_and_exports), memory=True)
