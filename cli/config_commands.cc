@@ -18,6 +18,7 @@
 #include "cli/host.h"
 #include "cli/join/own_address.h"
 #include "net/crypto.h"
+#include "node/config/config_doubts.h"
 #include "node/config/config_variables.h"
 #include "server/http/auth/passwords.h"
 #include "server/start/home_path.h"
@@ -166,6 +167,8 @@ std::string read_password(const std::string& prompt) {
 int run_hash_password(const Parsed& parsed) {
   const std::string password = read_password("Password");
   if (password.empty()) return usage_error(*parsed.command, "the password is empty; nothing was made");
+  if (const std::string doubt = node::doubt_of_encoding(password); !doubt.empty())
+    tell_user("warning: the password " + doubt);
   const auto hash = http::hash_password(password);
   if (!hash) return report(hash.error());
   std::printf("%s\n", hash->c_str());

@@ -252,8 +252,8 @@ base::Result<node::Config> load_config(const Parsed& parsed) {
   auto config = server::find_config(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt,
                                     needs_secrets ? server::Secrets::kNeeded : server::Secrets::kSpared, &warnings);
   // hql_start() logs them for `serve` and `join`. When it is not reached, a misspelled variable may be the reason.
-  // `restore` may lack a secret that it could not read.
-  if (name == "check-config" || name == "restore" || (runs && !config))
+  // `restore` and `secret` use the secrets themselves.
+  if (name == "check-config" || name == "restore" || name == "secret" || (runs && !config))
     for (const std::string& warning : warnings) print_message("warning: " + warning);
   if (config) exec::use_extensions(config->node_id, config->extensions);
   return config;

@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/log.h"
 #include "base/os/named_file.h"
 #include "base/text/base64.h"
 #include "base/text/json.h"
+#include "node/config/config_doubts.h"
 #include "server/start/launcher_variables.h"
 
 namespace ext {
@@ -74,6 +76,8 @@ Status read_options(const std::string& text, RemoteSettings& settings) {
                                                   : nullptr;
     if (word != nullptr && value.is_string()) {
       HQL_ASSIGN(found, secret_in(key, value.get<std::string>()));
+      if (const std::string doubt = node::doubt_of_encoding(found); !doubt.empty())
+        base::tell_once(("warning: hql_remote(): the option \"" + key + "\" ").append(doubt));
       *word = found;
     } else if (key == "ca" && value.is_string()) {
       const std::string path = value.get<std::string>();

@@ -31,6 +31,7 @@ struct Rotation {
   std::string key;
   std::string old_value;
   std::string new_value;
+  MemberAddresses checked = {};  // these have accepted the step "check"
 };
 
 // A member that missed the new secret_raft could never connect again.
@@ -94,7 +95,7 @@ base::Result<MemberAddresses> spread_secret(const node::Config& config, const Ro
   while (true) {
     HQL_ASSIGN(members, running_members(config));
     if (members == reached) return members;
-    if (reached.empty()) HQL_TRY(run_step(config, members, rotation, "check"));
+    if (reached.empty() && members != rotation.checked) HQL_TRY(run_step(config, members, rotation, "check"));
     HQL_TRY(run_step(config, members, rotation, "begin"));
     reached = std::move(members);
   }
@@ -113,19 +114,20 @@ Rotation rotation_of(const std::string& key, const std::string& current, const s
 // refuses a fresh value: otherwise it may be old, and have leaked with the secret that it replaces.
 base::Result<Rotation> prepare_rotation(const node::Config& config, const std::string& key, const std::string& current,
                                         const std::string& previous) {
-  const Rotation rotation = rotation_of(key, current, previous);
+  Rotation rotation = rotation_of(key, current, previous);
   if (!previous.empty()) return rotation;
   const std::string name = key + server::kSavedNextSuffix;
   HQL_ASSIGN(members, running_members(config));
   const base::Status accepted = run_step(config, members, rotation, "check");
   if (accepted) {
     HQL_TRY(server::edit_saved_settings(config.data_dir, [&](base::Json& saved) { saved[name] = rotation.new_value; }));
+    rotation.checked = members;
     return rotation;
   }
   HQL_ASSIGN(saved, server::read_saved_settings(config.data_dir));
   const base::Json next = saved.value(name, base::Json());
   if (accepted.error().code != Code::kRefused || !next.is_string()) return accepted.error();
-  const Rotation interrupted{key, current, next.get<std::string>()};
+  const Rotation interrupted{key, current, next.get<std::string>(), members};
   HQL_TRY(run_step(config, members, interrupted, "check"));
   return resumed(interrupted);
 }

@@ -11,6 +11,7 @@
 #include "cli/command.h"
 #include "cli/join/settings_file.h"
 #include "cli/run/mapped_path.h"
+#include "node/config/config_doubts.h"
 #include "node/config/config_keys.h"
 #include "server/audit/record.h"
 #include "server/cluster/settings.h"
@@ -36,17 +37,27 @@ base::Result<std::string> read_all(std::istream& in, const std::string& name) {
 base::Result<std::string> value_from_input(const std::string& key) {
   HQL_ASSIGN(text, ::isatty(STDIN_FILENO) != 0 && key != "api_users" ? read_password(key)
                                                                      : read_all(std::cin, "standard input"));
+  // The settings are JSON, which cannot hold such bytes.
+  if (text.starts_with("\xFF\xFE") || text.starts_with("\xFE\xFF"))
+    return base::make_error(Code::kArgument, key + ": standard input is UTF-16; give it as UTF-8. Nothing was changed");
   text.erase(text.find_last_not_of("\r\n") + 1);
   if (text.empty()) return base::make_error(Code::kArgument, key + ": standard input is empty; `unset` removes a key");
   return std::move(text);
 }
 
-// Every user of the machine can read a command line.
-bool is_secret_value(const node::ConfigKey& key, const std::string& value) {
-  const std::string_view name = key.name;
-  return !value.empty() && (std::string_view(key.type) == "secret" || name == "enc_keys" || name == "api_users");
+// An empty value removes its key, and a failed script gives one too.
+void warn_of_secrets(const Json& values) {
+  for (const auto& [name, value] : values.items()) {
+    const node::ConfigKey* const key = node::find_config_key(name);
+    if (key == nullptr || !key->is_secret()) continue;
+    const std::string doubt = value == "" || value == Json::array() ? "is empty, so it counts as not set"
+                              : value.is_string()                   ? node::doubt_of_encoding(value.get<std::string>())
+                                                                    : "";
+    if (!doubt.empty()) tell_user(("warning: " + name + " ").append(doubt));
+  }
 }
 
+// Every user of the machine can read a command line.
 base::Error refuse_secret_word(const std::string& key) {
   return base::make_error(Code::kArgument, key + " is a secret, and `ps` shows a command line; write " + key +
                                                "=- and give it on standard input, or use --file. Nothing was changed");
@@ -62,13 +73,14 @@ base::Result<Json> changes_of_words(std::vector<std::string> words) {
     const std::string key = word.substr(0, equals);
     const std::string value = word.substr(equals + 1);
     HQL_TRY(server::check_cluster_key(key));
-    if (value != "-" && is_secret_value(*node::find_config_key(key), value)) return refuse_secret_word(key);
+    if (value != "-" && !value.empty() && node::find_config_key(key)->is_secret()) return refuse_secret_word(key);
     if (value == "-" && std::exchange(has_read, true) && ::isatty(STDIN_FILENO) == 0)
       return base::make_error(Code::kArgument,
                               "only one value can come from a pipe; put several secrets into a --file");
     HQL_ASSIGN(text, value == "-" ? value_from_input(key) : value);
     changes[key] = text;
   }
+  warn_of_secrets(changes);
   return changes;
 }
 
@@ -172,6 +184,7 @@ base::Result<Json> read_settings_file(const std::string& path) {
   HQL_ASSIGN(text, read_all(path == "-" ? std::cin : file, path));
   HQL_ASSIGN(values, server::read_settings_text(text, path));
   if (values.empty()) return base::make_error(Code::kConfig, path + " has no key; a failed export leaves such a file");
+  warn_of_secrets(values);
   return std::move(values);
 }
 

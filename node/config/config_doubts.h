@@ -1,8 +1,9 @@
-// Values that are accepted, and probably do not mean what their author thinks. Pure. For node/config/config_variables.cc.
+// Values that are accepted, and probably do not mean what their author thinks. Pure.
 // They keep their meaning: other nodes, receivers and stored data may depend on it.
 #pragma once
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "node/config/config.h"
@@ -14,7 +15,11 @@ struct ConfigDoubt {
   std::string text;  // follows the name of the key, and quotes no value
 };
 
-// Placeholders that nothing has replaced, white space around values, and keys that have no effect without another one.
+// For any secret; the text follows its name. Empty: it has no byte order mark, and is no UTF-16.
+std::string doubt_of_encoding(std::string_view secret);
+
+// Placeholders that nothing has replaced, white space and byte order marks, empty secrets, words in the place of a
+// path, and keys that have no effect without another one.
 std::vector<ConfigDoubt> find_doubts(const Config& config);
 
 }  // namespace node

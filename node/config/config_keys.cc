@@ -36,7 +36,6 @@ Status set_int_or_zero(const Context& at, const Raw& raw, int min, int max, int&
 }
 
 constexpr std::int64_t kRateMax = 100'000'000;
-constexpr bool kConfidential = true;
 
 // Of "interval_<ms>", within its range; 0: it is something else.
 base::Micros interval_of(const std::string& value) {
@@ -213,7 +212,7 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return c.api_users_file; }},
     {"api_users", "string", "The JSON of api_users_file itself, for `hiqlite config set`. The file wins.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.api_users); },
-     secret_of<&Config::api_users>, kConfidential},
+     secret_of<&Config::api_users>, Secrecy::kSecret},
     {"log_sync", "string",
      "When the Raft log is synced (fsync). \"immediate\": before a write is acknowledged. \"interval_<ms>\", 1..60000: "
      "that much later. \"immediate_async\": the same as \"interval_1\".",
@@ -442,10 +441,10 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return c.backup_restore; }},
     {"enc_keys", "list", "Encryption keys for backups: [\"name/32 bytes in base64\", ...]. Empty: no encryption.",
      [](const Context& at, const Raw& raw, Config& c) { return set_items(at, raw, c.enc_keys); },
-     [](const Config& c) { return std::string(c.enc_keys.empty() ? "" : "***"); }, kConfidential},
+     [](const Config& c) { return std::string(c.enc_keys.empty() ? "" : "***"); }, Secrecy::kSecret},
     {"enc_key_active", "string", "Name of the key for new backups. Empty: the first.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.enc_key_active); },
-     [](const Config& c) { return c.enc_key_active; }, kConfidential},
+     [](const Config& c) { return c.enc_key_active; }, Secrecy::kConfidential},
     {"s3_url", "string", "S3 endpoint for backups, \"https://host\" or \"http://host:port/path\".",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_url); },
      [](const Config& c) { return c.s3_url; }},
@@ -461,7 +460,7 @@ const ConfigKey kKeys[] = {
      set_flag<&Config::s3_path_style>, flag_of<&Config::s3_path_style>},
     {"s3_key", "string", "S3 access key. Empty: credentials come from the AWS_* variables or ~/.aws/credentials.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_key); },
-     [](const Config& c) { return c.s3_key; }, kConfidential},
+     [](const Config& c) { return c.s3_key; }, Secrecy::kConfidential},
     {"s3_secret", "secret", "Secret of s3_key.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_secret); },
      [](const Config& c) { return hidden(c.s3_secret); }},
@@ -478,7 +477,8 @@ const ConfigKey kKeys[] = {
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.s3_sse_kms_key_id); },
      [](const Config& c) { return c.s3_sse_kms_key_id; }},
     {"webhook_url", "string", "The leader posts changed rows (change data capture) to this URL.",
-     set_url<&Config::webhook_url>, [](const Config& c) { return without_secrets(c.webhook_url); }, kConfidential},
+     set_url<&Config::webhook_url>, [](const Config& c) { return without_secrets(c.webhook_url); },
+     Secrecy::kConfidential},
     {"webhook_db", "string", "The database whose changes are posted. Empty: filename_db.",
      [](const Context& at, const Raw& raw, Config& c) { return set_text(at, raw, c.webhook_db); },
      [](const Config& c) { return c.webhook_db; }},
@@ -490,7 +490,8 @@ const ConfigKey kKeys[] = {
      [](const Config& c) { return hidden(c.webhook_secret); }},
     {"heartbeat_url", "string",
      "One node calls this URL each minute, while backups are current and all members are healthy.",
-     set_url<&Config::heartbeat_url>, [](const Config& c) { return without_secrets(c.heartbeat_url); }, kConfidential},
+     set_url<&Config::heartbeat_url>, [](const Config& c) { return without_secrets(c.heartbeat_url); },
+     Secrecy::kConfidential},
     {"slow_log_ms", "integer",
      "A transaction or statement that takes this long goes into hql_slow_log, 1..3600000. If the key is set, it also "
      "goes to standard error. 0: no slow log.",

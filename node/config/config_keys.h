@@ -1,6 +1,7 @@
 // The table of all keys of the configuration: how each is read and shown. Pure.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string>
 #include <string_view>
@@ -10,16 +11,24 @@
 
 namespace node {
 
+enum class Secrecy : std::uint8_t {
+  kOfType,        // the type "secret" is kSecret, and others are public
+  kConfidential,  // such as a URL that may have a token
+  kSecret,        // passwords or keys in a value of another type
+};
+
 struct ConfigKey {
   const char* name;
   const char* type;  // boolean, integer, size, string, path, secret or list
   const char* description;
   base::Status (*set)(const ConfigPlace&, const ConfigValue&, Config&);
   std::string (*get)(const Config&);
-  bool confidential = false;  // although its type is not "secret"
+  Secrecy secrecy = Secrecy::kOfType;
 
+  // Its value has any characters, and belongs on no command line.
+  [[nodiscard]] bool is_secret() const { return secrecy == Secrecy::kSecret || std::string_view(type) == "secret"; }
   // It may be kept apart from the configuration: in `secrets_file`, or as a credential.
-  [[nodiscard]] bool holds_secret() const { return confidential || std::string_view(type) == "secret"; }
+  [[nodiscard]] bool holds_secret() const { return secrecy == Secrecy::kConfidential || is_secret(); }
 };
 
 // In the order in which they are shown.

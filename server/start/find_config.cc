@@ -130,12 +130,13 @@ node::SecretSource secret_source(const std::string& path, const std::string& cre
     const bool essential = key == "secret_raft" || key == "secret_api";
     if (wanted == Secrets::kSpared && essential)
       return std::optional(node::FoundSecret{"not needed by this program", "(not needed)"});
-    Found found = find_secret(place_path("secrets_file", known.secrets_file, path, known, warnings), credentials, key);
+    Found found =
+        find_secret(place_path("secrets_file", known.secrets_file, path, known, warnings), credentials, key, warnings);
     if (found || essential) return found;
     if (warnings.empty() || warnings.back() != found.error().message) warnings.push_back(found.error().message);
     if (wanted == Secrets::kSpared) return std::optional(node::FoundSecret{"", "(not readable)"});
     // A configuration that has both essential secrets starts without its secrets_file, as in every release.
-    return find_secret("", credentials, key);
+    return find_secret("", credentials, key, warnings);
   };
 }
 
@@ -150,21 +151,24 @@ struct SecretPlaces {
   std::string data_dir;
 };
 
+// kNotFound: the configuration file is gone, which is no trouble.
 base::Result<node::RotatingSecrets> reload_secrets(const SecretPlaces& places) {
   // A program may delete its configuration file after the start.
   const bool has_file = !places.file.empty() && ::access(places.file.c_str(), F_OK) == 0;
-  if (!has_file && !places.file.empty()) return node::RotatingSecrets();
-  HQL_ASSIGN(text, has_file ? read_text(places.file) : places.text);
+  if (!has_file && !places.file.empty()) return base::make_error(base::Code::kNotFound, places.file + " is gone");
+  std::vector<std::string> unsaid;  // LiveSecrets warns of what changes
+  const auto text = has_file ? read_text(places.file) : places.text;
+  if (!text) return base::make_error(base::Code::kConfig, text.error().message);
   HQL_ASSIGN(saved, read_saved_text(places.data_dir));
   const auto apart = [&](const node::Config&, const std::string& key) -> Found {
     const std::string credentials = credentials_of(places.variables);
-    Found found = find_secret(places.secrets_file, credentials, key);
-    return found || key == "secret_raft" || key == "secret_api" ? found : find_secret("", credentials, key);
+    Found found = find_secret(places.secrets_file, credentials, key, unsaid);
+    return found || key == "secret_raft" || key == "secret_api" ? found : find_secret("", credentials, key, unsaid);
   };
   const auto in_dir = [&](const node::Config&, const std::string& key) {
-    return places.secrets_dir.empty() ? Found(std::nullopt) : find_in_secrets_dir(places.secrets_dir, key);
+    return places.secrets_dir.empty() ? Found(std::nullopt) : find_in_secrets_dir(places.secrets_dir, key, unsaid);
   };
-  HQL_ASSIGN(config, node::parse_config_with(text, places.source, places.variables, apart,
+  HQL_ASSIGN(config, node::parse_config_with(*text, places.source, places.variables, apart,
                                              {saved, saved_settings_path(places.data_dir), in_dir}));
   return config.rotating_secrets();
 }
@@ -178,7 +182,7 @@ base::Result<node::Config> parse_text(const std::string& file, const std::string
   node::FoundValues found;
   if (wanted == Secrets::kNeeded)
     found.in_secrets_dir = [&](const node::Config& known, const std::string& key) {
-      return find_in_secrets_dir(place_path("secrets_dir", known.secrets_dir, file, known, warnings), key);
+      return find_in_secrets_dir(place_path("secrets_dir", known.secrets_dir, file, known, warnings), key, warnings);
     };
   found.awaits_saved = true;
   HQL_ASSIGN(placed, node::parse_config_with(text, source, variables, secrets, found));

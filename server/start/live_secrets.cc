@@ -5,6 +5,7 @@
 
 #include "base/os/posix_env.h"
 #include "net/peer/handshake.h"
+#include "node/config/config_doubts.h"
 #include "server/start/protection.h"
 
 namespace server {
@@ -55,6 +56,7 @@ LiveSecrets::LiveSecrets(node::Config config)
       api_(config_.secret_api, config_.secret_api_previous),
       users_(users_of(config_)) {
   const base::MutexLock lock(state_mutex_);
+  told_trouble_ = seen_trouble_ = doubt_of(config_.rotating_secrets());  // the start has warned
   publish();
 }
 
@@ -117,11 +119,31 @@ void LiveSecrets::look_later() {
 // An editor may be writing the file. So only what two looks have seen counts.
 void LiveSecrets::look() {
   const auto found = reload_();
-  const std::string trouble = found ? "" : found.error().message;
+  const std::string trouble = found ? doubt_of(*found)
+                              : found.error().code == base::Code::kNotFound
+                                  ? ""
+                                  : "the secrets cannot be reloaded, and stay as they are: " + found.error().message;
   const auto before = std::exchange(seen_, found ? std::optional(*found) : std::nullopt);
   if (found && before == seen_) take(*found);
   if (std::exchange(seen_trouble_, trouble) != trouble || std::exchange(told_trouble_, trouble) == trouble) return;
-  if (!found) hooks_.tell("", "the secrets cannot be reloaded, and stay as they are: " + trouble);
+  if (!trouble.empty()) hooks_.tell("", trouble);
+}
+
+// Empty: there is none.
+std::string LiveSecrets::doubt_of(const node::RotatingSecrets& found) const {
+  std::string text;
+  const auto look_at = [&text](const std::string& key, const std::string& value, const std::string& in_use) {
+    const std::string doubt =
+        value.empty() && !in_use.empty()
+            ? "is empty or missing now; the node keeps its value only until it restarts, so write it back"
+            : node::doubt_of_encoding(value);
+    if (!doubt.empty()) text += (text.empty() ? "" : ". ") + key + " " + doubt;
+  };
+  look_at("secret_raft", found.raft, raft_.current());
+  look_at("secret_raft_previous", found.raft_previous, "");
+  look_at("secret_api", found.api, api_.current());
+  look_at("secret_api_previous", found.api_previous, "");
+  return text;
 }
 
 void LiveSecrets::end_replaced_raft_secret() {
@@ -134,9 +156,9 @@ void LiveSecrets::end_replaced_raft_secret() {
 base::Status LiveSecrets::reload() {
   if (!reload_) return {};
   const base::MutexLock lock(state_mutex_);
-  HQL_ASSIGN(found, reload_());
-  take(found);
-  return {};
+  const auto found = reload_();
+  if (found) take(*found);
+  return found || found.error().code == base::Code::kNotFound ? base::ok() : found.error();
 }
 
 void LiveSecrets::take(const node::RotatingSecrets& secrets) {

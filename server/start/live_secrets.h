@@ -60,6 +60,7 @@ class LiveSecrets {
  private:
   void look_later();
   void look() REQUIRES(state_mutex_);
+  [[nodiscard]] std::string doubt_of(const node::RotatingSecrets& found) const REQUIRES(state_mutex_);
   void take(const node::RotatingSecrets& secrets) REQUIRES(state_mutex_);
   void publish() REQUIRES(state_mutex_);
   void end_replaced_raft_secret() REQUIRES(state_mutex_);

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <variant>
 
@@ -54,10 +55,28 @@ base::Status only_secrets(const node::ConfigPlace& at) {
   return at.error("secrets_file has only " + all + "; other keys belong into the configuration");
 }
 
+void warn_once(std::string text, std::vector<std::string>& warnings) {
+  if (std::find(warnings.begin(), warnings.end(), text) == warnings.end()) warnings.push_back(std::move(text));
+}
+
+// A failed script or template leaves that. Outside a rotation, a previous value is empty on purpose.
+void warn_of_empty(const std::string& path, const std::string& key, std::vector<std::string>& warnings) {
+  if (key.ends_with("_previous")) return;
+  const char* const open = key == "secret_api" ? ", and without a password HTTP has no login"
+                           : key == "enc_keys" ? ", and without a key backups are not encrypted"
+                                               : "";
+  warn_once(path + ": " + key + " is empty, so it counts as not set" + open + "; give it a value, or remove it",
+            warnings);
+}
+
 // As a variable of the environment would have it. Empty: the file does not have the key.
-base::Result<std::string> in_secrets_file(const std::string& path, const std::string& key) {
+base::Result<std::string> in_secrets_file(const std::string& path, const std::string& key,
+                                          std::vector<std::string>& warnings) {
   HQL_ASSIGN(text, text_of(path));
   HQL_ASSIGN(table, node::read_config_text(text, path, only_secrets));
+  if (table.empty())
+    warn_once(path + ": secrets_file is empty, so it gives no secret_api and no enc_keys; fill it, or remove the key",
+              warnings);
   for (const auto& [name, raw, line] : table) {
     if (name != key) continue;
     std::string value;
@@ -66,6 +85,7 @@ base::Result<std::string> in_secrets_file(const std::string& path, const std::st
     } else {
       HQL_TRY(node::config_value::set_text({node::place_of(line, path), name}, raw, value));
     }
+    if (value.empty()) warn_of_empty(node::place_of(line, path), key, warnings);
     return value;
   }
   return std::string();
@@ -74,23 +94,27 @@ base::Result<std::string> in_secrets_file(const std::string& path, const std::st
 }  // namespace
 
 base::Result<std::optional<node::FoundSecret>> find_secret(const std::string& secrets_file,
-                                                           const std::string& credentials, const std::string& key) {
+                                                           const std::string& credentials, const std::string& key,
+                                                           std::vector<std::string>& warnings) {
   if (!secrets_file.empty()) {
-    HQL_ASSIGN(secret, in_secrets_file(secrets_file, key));
+    HQL_ASSIGN(secret, in_secrets_file(secrets_file, key, warnings));
     if (!secret.empty()) return std::optional(node::FoundSecret{secret, secrets_file});
   }
   const std::string path = credentials.empty() ? "" : credentials + "/" + key;
   if (path.empty() || ::access(path.c_str(), F_OK) != 0) return std::optional<node::FoundSecret>();
   HQL_ASSIGN(text, text_of(path));
   text.erase(text.find_last_not_of(" \t\r\n") + 1);
+  if (text.empty()) warn_of_empty(path, key, warnings);
   return std::optional(node::FoundSecret{text, path});
 }
 
-base::Result<std::optional<node::FoundSecret>> find_in_secrets_dir(const std::string& folder, const std::string& key) {
+base::Result<std::optional<node::FoundSecret>> find_in_secrets_dir(const std::string& folder, const std::string& key,
+                                                                   std::vector<std::string>& warnings) {
   if (::access(folder.c_str(), X_OK) != 0) return wrong(folder, "secrets_dir cannot be entered; mount or create it");
   const std::string path = folder + "/" + node::variable_name(key);
   if (::access(path.c_str(), F_OK) != 0) return std::optional<node::FoundSecret>();
   HQL_ASSIGN(text, text_of(path));
+  if (text.empty()) warn_of_empty(path, key, warnings);
   return text.empty() ? std::nullopt : std::optional(node::FoundSecret{text, path});
 }
 
