@@ -14,6 +14,10 @@ namespace exec {
 
 inline constexpr int kImportWaitMs = 10'000;  // for other writers
 
+// Follows the path of a file that was imported.
+inline constexpr char kIsInUse[] =
+    " is open in another process, whose later writes are not imported; to move the database, stop that program first";
+
 // What an import does with a database that has tables.
 enum class OldTables : std::uint8_t { kRefuse, kReplace };
 

@@ -89,7 +89,13 @@ class Migrating {
   Status begin() {
     sqlite3_busy_timeout(db_, params_.lock_wait_ms);
     Status begun = run("BEGIN IMMEDIATE");
-    if (begun || begun.error().sqlite_code != SQLITE_BUSY) return begun;
+    const auto is_busy = [&begun] { return !begun && begun.error().sqlite_code == SQLITE_BUSY; };
+    // Another migration or an import may take any time, and ends by itself.
+    while (is_busy() && params_.awaits_commands && vfs::last_lock_holder().find("(hiqlite)") != std::string::npos) {
+      params_.warn(title_ + " still waits" + vfs::last_lock_holder());
+      begun = run("BEGIN IMMEDIATE");
+    }
+    if (!is_busy()) return begun;
     base::Error error = begun.error();
     error.message += "; it waited " + std::to_string(params_.lock_wait_ms) + " ms; raise --timeout or the busy timeout";
     return error;

@@ -21,6 +21,7 @@ struct MigrateParams {
   bool foreign_keys = false;
   Warn warn;
   int lock_wait_ms = kMigrateWaitMs;  // for the write lock, before each migration
+  bool awaits_commands = false;       // the wait begins again while a `hiqlite` process has the lock
 };
 
 // Applies those that the database does not have yet, each in one transaction that also notes it in the table `_migrations`. Several nodes may do

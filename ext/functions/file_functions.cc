@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/os/file_writers.h"
 #include "base/sqlite_handle.h"
 #include "client/older_node.h"
 #include "exec/copy.h"
@@ -53,6 +54,7 @@ Status fn_import(Invocation& call) {
   copy.start();
   const auto pages = exec::import_file(path, name, node, exec::OldTables::kRefuse, wait_ms);
   copy.end_with(pages);
+  if (pages && base::has_other_writer(path)) tell("import", "warning: " + path + exec::kIsInUse);
   return pages ? call.give(*pages) : pages.error();
 }
 
@@ -81,8 +83,12 @@ Status fn_migrate(Invocation& call) {
                             "hql_migrate(): which database? Open it first: file:app.db?vfs=hiqlite");
   int foreign_keys = 0;
   sqlite3_db_config(call.db(), SQLITE_DBCONFIG_ENABLE_FKEY, -1, &foreign_keys);
-  const exec::MigrateParams params{database, node, foreign_keys != 0 || call.target().foreign_keys, warn,
-                                   lock_wait_ms_of(call, exec::kMigrateWaitMs)};
+  const exec::MigrateParams params{database,
+                                   node,
+                                   foreign_keys != 0 || call.target().foreign_keys,
+                                   warn,
+                                   lock_wait_ms_of(call, exec::kMigrateWaitMs),
+                                   !call.target().lock_wait_ms};
   HQL_ASSIGN(applied, exec::migrate(params, migrations));
   return call.give(applied);
 }
