@@ -1,7 +1,7 @@
 # The command line is a host program: it links SQLite and loads the extension like any other (host.h).
 add_executable(hiqlite
     backup_commands.cc backup_store.cc client_commands.cc commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc
-    command_words.cc migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
+    command_words.cc default_database.cc migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
     check/check.cc check/file_tracer.cc check/verdict.cc
     completion/completion.cc
     join/first_start.cc join/join_by_token.cc join/lasting_command.cc join/node_place.cc join/own_address.cc join/secret_command.cc

@@ -34,11 +34,10 @@ base::Micros deadline_in(long timeout_ms) { return base::now() + timeout_ms * ba
 std::string shown(const Json& value) { return value.is_string() ? value.get<std::string>() : base::dump_json(value); }
 
 // `serve` may have been started a moment ago, or take the place of another owner meanwhile. So this waits while no node answers.
-rpc::AskNode patient_asker(const node::Config& config, base::Micros deadline) {
+rpc::AskNode asker_until(const node::Config& config, base::Micros deadline) {
   return [&config, deadline](rpc::Call call) {
     call.timeout_ms = client::ms_until(deadline);
-    return client::SocketClient({client::Transport::kSocket, config.data_dir, true, kGraceMs * base::kMillisecond})
-        .ask(call, call.timeout_ms);
+    return patient_asker(config.data_dir, call.timeout_ms)(call);
   };
 }
 
@@ -53,7 +52,7 @@ using GetStatus = Result<Json> (*)(const rpc::AskNode&);
 
 // Waits until the node is healthy and lets clients in; returns its status.
 Result<Json> wait_healthy(const node::Config& config, base::Micros deadline, GetStatus get_status) {
-  const rpc::AskNode ask_node = patient_asker(config, deadline);
+  const rpc::AskNode ask_node = asker_until(config, deadline);
   for (;; ::poll(nullptr, 0, kAskAgainMs)) {
     const long left_ms = client::ms_until(deadline);
     if (const auto reply = ask_node({.op = rpc::Op::kWaitHealthy}); !reply) return reply.error();
@@ -330,6 +329,13 @@ rpc::AskNode asker(const node::Config& config, long timeout_ms) {
   return client::socket_asker(config.data_dir, static_cast<std::uint32_t>(timeout_ms), kGraceMs * base::kMillisecond);
 }
 
+rpc::AskNode patient_asker(const std::string& data_dir, long timeout_ms) {
+  return [data_dir, timeout_ms](const rpc::Call& call) {
+    return client::SocketClient({client::Transport::kSocket, data_dir, true, kGraceMs * base::kMillisecond})
+        .ask(call, static_cast<std::uint32_t>(timeout_ms));
+  };
+}
+
 int run_status(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
@@ -352,7 +358,7 @@ int run_status(const Parsed& parsed) {
     if (!reply) return report(with_raft_error(*config, reply.error()));
   }
   const rpc::AskNode ask_node =
-      parsed.has("wait") ? patient_asker(*config, deadline_in(timeout)) : asker(*config, timeout);
+      parsed.has("wait") ? asker_until(*config, deadline_in(timeout)) : asker(*config, timeout);
   // It may wait for a silent node, so --json, which scripts poll, does not ask for it.
   if (parsed.get("field") == "activity")
     reply = rpc::ask_for_object(ask_node, {rpc::Op::kActivity});

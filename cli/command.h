@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -90,6 +91,8 @@ void warn_of_embedded_node(const Parsed& parsed, const node::Config& config);
 // Sends requests to the owner of the data directory. Each has `timeout_ms`.
 inline constexpr long kTimeoutMsMax = 24L * 3600 * 1000;
 rpc::AskNode asker(const node::Config& config, long timeout_ms);
+// The same, but a request also waits for the next owner, as when a service takes the node over.
+rpc::AskNode patient_asker(const std::string& data_dir, long timeout_ms);
 // Sets the soft limit, which is for old programs that use select(), to `wanted` or the lower hard limit (serve.cc).
 void allow_descriptors(std::uint64_t wanted);
 // 64 hexadecimal digits (config_commands.cc).
@@ -104,6 +107,8 @@ std::string read_only_uri(const std::string& path);
 // Nothing: it is other SQL, and the node runs it. `name`: of the database. `timeout_ms`: of --timeout.
 base::Result<std::optional<std::string>> exec_here(const node::Config& config, const std::string& name,
                                                    const exec::Request& request, std::optional<long> timeout_ms);
+// False: it only reads, and nothing of the database that it is sent to. `others`: the node's other databases (exec_here.cc).
+bool uses_own_database(const exec::Statement& source, const std::set<std::string>& others);
 
 int run_requests(const std::string& data_dir);                 // run_requests.cc
 int run_mount_program(const std::vector<std::string>& words);  // mount/mount_process.cc

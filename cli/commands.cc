@@ -17,7 +17,8 @@ constexpr Values kDatabases = {.kind = Values::Kind::kDatabases};
 const Option kConfig = {"--config", "-c", "FILE",
                         "configuration (TOML); default: $HQL_CONFIG, ./hiqlite.toml, else a single node", kFiles};
 const Option kDataDir = {"--data-dir", nullptr, "DIR", "overrides data_dir of the configuration", kFiles};
-const Option kDatabase = {"--db", nullptr, "NAME", "database; default: filename_db", kDatabases};
+const Option kDatabase = {"--db", nullptr, "NAME", "database; default: filename_db, with a warning if there are others",
+                          kDatabases};
 const Option kMappedPath = {"--db", nullptr, "PATH[=NAME]",
                             "a file, folder or quoted pattern ('data/*.db'), and its database or prefix; default NAME: "
                             "the file's or folder's name",
@@ -286,7 +287,7 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         kDataDir,
         kDatabase,
         {"--timeout", nullptr, "MS",
-         "how long to wait for the write lock; default: 60000, or a longer commit_timeout_ms"}},
+         "how long to wait for the write lock; default: no limit behind another command, else at least 60000"}},
        {1, kFiles},
        run_migrate,
        "hiqlite migrate -c cluster/node1.toml --db app.db migrations"},

@@ -22,6 +22,7 @@
 #include "base/text/quoting.h"
 #include "base/text/repeated_keys.h"
 #include "cli/command.h"
+#include "cli/default_database.h"
 #include "cli/host.h"
 #include "cli/run/mapped_path.h"
 #include "cli/run/node_keeper.h"
@@ -33,6 +34,7 @@
 #include "exec/sandbox/sql_outline.h"
 #include "exec/vacuum.h"
 #include "node/forward/execution.h"
+#include "server/start/protection.h"
 #include "vfs/process/launcher_fence.h"
 
 namespace cli {
@@ -222,6 +224,7 @@ exec::RequestKind request_kind_of(const Parsed& parsed, const std::string& sql) 
 // --start. Returns when a node answers; the one that `keeper` has started must also have a quorum.
 base::Status start_node(NodeKeeper& keeper, const node::Config& config, long timeout_ms) {
   constexpr int kStartPollMs = 10;
+  server::declare_starter(server::Starter::kCommand);
   if (::access((config.data_dir + "/id").c_str(), F_OK) != 0 && errno == ENOENT)
     return base::make_error(base::Code::kNotFound,
                             "data_dir \"" + config.data_dir +
@@ -272,6 +275,9 @@ int run_exec(const Parsed& parsed) {
   for (std::size_t i = 1; i < parsed.words.size(); ++i)
     request.statements[0].params.push_back(parameter_of(parsed.words[i]));
   const std::string database = parsed.get("db", config->filename_db);
+  if (const DatabaseNames others = parsed.has("db") ? DatabaseNames() : other_databases(*config);
+      !others.empty() && uses_own_database(request.statements[0], others))
+    warn_of_default_database(*config, others);
   // Of several statements, the code that runs them names the line.
   const std::string& text = request.statements[0].sql;
   const auto fail = [&](const base::Error& error) {

@@ -14,6 +14,7 @@
 #include "cli/command.h"
 #include "cli/host.h"
 #include "client/rpc/queries.h"
+#include "exec/connection.h"
 #include "exec/json.h"
 #include "exec/rows.h"
 #include "exec/sandbox/sandbox.h"
@@ -135,6 +136,31 @@ base::Result<std::string> run_reads(exec::Sandbox& sandbox, const std::vector<Co
 }
 
 }  // namespace
+
+// SQL that needs a table does not compile on an empty database.
+bool uses_own_database(const exec::Statement& source, const std::set<std::string>& others) {
+  auto db = ::strcasestr(source.sql.c_str(), "hql_") != nullptr
+                ? open_host()
+                : exec::open_connection(":memory:", SQLITE_OPEN_READWRITE);
+  if (!db) return true;
+  Uses uses;
+  const auto note = [&uses](const exec::Sandbox::Action& action, const std::string&) {
+    uses.note(action);
+    return action.code == SQLITE_PRAGMA ? SQLITE_DENY : SQLITE_OK;  // some act while they compile
+  };
+  exec::Sandbox sandbox(std::move(*db), {exec::Confined::kOperator, note, [] { return base::ok(); }});
+  static_cast<void>(compile_reads(sandbox, source));  // as in exec_here()
+  uses.tables.clear();
+  const auto reads = compile_reads(sandbox, source);
+  if (!reads || reads->empty() || uses.reads_database(sandbox.db())) return true;
+  // These two have the option `db`.
+  if (uses.calls_any({"hql_execute_opts", "hql_restore"}) &&
+      std::none_of(others.begin(), others.end(), [&source](const std::string& name) {
+        return source.sql.find('"' + name + '"') != std::string::npos;
+      }))
+    return true;
+  return uses.calls_any({"hql_execute", "hql_execute_returning", "hql_txn", "hql_batch", "hql_submit", "hql_migrate"});
+}
 
 base::Result<std::optional<std::string>> exec_here(const node::Config& config, const std::string& name,
                                                    const exec::Request& request, std::optional<long> timeout_ms) {

@@ -6,6 +6,7 @@
 
 #include "base/log.h"
 #include "cli/command.h"
+#include "cli/default_database.h"
 #include "cli/host.h"
 #include "cli/run/reset.h"
 #include "exec/connection.h"
@@ -38,12 +39,13 @@ int run_migrate(const Parsed& parsed) {
   if (base::parse_level(config->log_level) > base::Level::kWarn) ::setenv("HQL_LOG_LEVEL", "warn", 1);
   const long timeout_ms = parsed.has("timeout") ? parsed.number("timeout", 0, 1, kTimeoutMsMax) : 0;
   wait_for_resets(config->data_dir);
-  server::declare_starter(server::Starter::kAutomatic);
+  server::declare_starter(server::Starter::kCommand);
   const auto host = open_host();
   if (!host) return failed(host.error());
   const auto started =
       ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
   if (!started) return failed(started.error());
+  if (!parsed.has("db")) warn_of_default_database(*config, databases_on_disk(*config));
   const auto applied = apply_folder(parsed.get("db", config->filename_db), parsed.words[0], timeout_ms);
   const auto stopped = ask_sql(host->get(), "SELECT hql_stop()");
   if (!stopped) failed(stopped.error());

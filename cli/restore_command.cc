@@ -18,6 +18,7 @@
 #include "base/text/utc_time.h"
 #include "cli/backup_store.h"
 #include "cli/command.h"
+#include "cli/default_database.h"
 #include "cli/host.h"
 #include "cli/node_files.h"
 #include "cli/progress_line.h"
@@ -196,10 +197,22 @@ Status restore_of_hiqlite(const Parsed& parsed, const node::Config& config, cons
   return {};
 }
 
+// A new machine has only the backup to tell the databases. If that cannot be read, the restore itself says why.
+DatabaseNames databases_to_restore(const node::Config& config, backup::Catalog& catalog,
+                                   const backup::RestoreWish& wish) {
+  DatabaseNames names = databases_on_disk(config);
+  const auto inventory = catalog.list();
+  const auto plan = inventory ? backup::plan_restore(catalog, *inventory, wish) : inventory.error();
+  if (plan)
+    for (const node::CatalogueRow& row : plan->backup.manifest->catalogue.rows) names.insert(row.name);
+  return names;
+}
+
 Status restore_of_ours(const Parsed& parsed, const node::Config& config, const backup::Keys& keys,
                        const std::string& folder, const backup::RestoreWish& wish) {
   HQL_ASSIGN(store, store_of(config, parsed.get("from"), &interrupted));
   backup::Catalog catalog(*store, keys);
+  if (!parsed.has("db")) warn_of_default_database(config, databases_to_restore(config, catalog, wish));
   HQL_TRY(parsed.has("dry-run") ? explain(catalog, folder, wish) : write_file(parsed, catalog, folder, wish));
   if (!config.embedded() && !is_server(config, parsed.get("from")) && wish.id.empty() && !wish.moment.index)
     warn({"unless all nodes share the " + store->name() +

@@ -11,6 +11,7 @@
 #include "base/text/percent.h"
 #include "base/text/quoting.h"
 #include "cli/command.h"
+#include "cli/default_database.h"
 #include "cli/host.h"
 #include "cli/run/mapped_path.h"
 #include "cli/run/reset.h"
@@ -56,6 +57,7 @@ int run_shell(const Parsed& parsed) {
   const auto config = load_config(parsed);
   if (!config) return report(config.error());
   const std::string name = begins_with_name ? parsed.words[0] : parsed.get("db", config->filename_db);
+  if (!begins_with_name && !parsed.has("db")) warn_of_default_database(*config, databases_on_disk(*config));
   char* real = ::realpath(config->data_dir.c_str(), nullptr);
   if (real == nullptr)
     return report(

@@ -12,6 +12,7 @@
 #include "server/service/answers.h"
 #include "server/start/inputs.h"
 #include "server/start/own_name.h"
+#include "server/start/protection.h"
 
 namespace server {
 namespace {
@@ -106,7 +107,7 @@ void ApiServer::renew_webhook() {
   if (webhook_ && webhook_->settings() == settings) return;
   webhook_.reset();
   webhook_ = std::make_unique<changes::Webhook>(node_, *feeds_, settings);
-  webhook_->start();
+  if (!is_turned_off(Guarded::kWebhook)) webhook_->start();
 }
 
 void ApiServer::serve_routes(const Service& service, base::Lane& maintenance) {

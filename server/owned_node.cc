@@ -634,7 +634,7 @@ base::Result<std::unique_ptr<OwnedNode>> OwnedNode::start(node::Config config) {
   if (!is_marked(config.data_dir, kOwner)) HQL_TRY(check_protection(config));
   HQL_ASSIGN(lock, DataDirLock::take(config.data_dir, config.node_id));
   if (was_used) HQL_TRY(may_start_beside_hiqlite(config));
-  HQL_TRY(check_protection(config));  // an owner may have ended meanwhile
+  HQL_TRY(take_protection(config));  // an owner may have ended meanwhile
   const bool is_new = ::access((config.data_dir + "/id").c_str(), F_OK) != 0;
   if (is_new && config.listens()) HQL_TRY(mark_blank(lock.path()));
   if (const Status mounted = base::check_mounted(config.data_dir); !mounted)

@@ -4,10 +4,9 @@
 #include <cstdlib>
 #include <sstream>
 
-#include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/completion/scripts.h"
-#include "pages/tx.h"
+#include "cli/default_database.h"
 
 namespace cli {
 namespace {
@@ -25,21 +24,13 @@ struct Typed {
   }
 };
 
-// By their files, so that a node which does not answer cannot stall the shell.
 void offer_databases(Parsed parsed, const Typed& typed) {
-  constexpr std::string_view kSuffix = ".sums";
   const char* const home = std::getenv("HOME");
   for (auto& option : parsed.options)
     if (home != nullptr && option.second.starts_with("~/")) option.second.replace(0, 1, home);
   const auto config = load_config(parsed);
   if (!config) return;
-  const auto files = base::posix_env().list(config->data_dir + "/db");
-  if (!files) return;
-  for (const std::string& file : *files) {
-    if (!file.ends_with(kSuffix)) continue;
-    const std::string name = file.substr(0, file.size() - kSuffix.size());
-    if (pages::valid_database_name(name)) typed.offer(name);
-  }
+  for (const std::string& name : databases_on_disk(*config)) typed.offer(name);
 }
 
 int offer_values(const Values& values, const Parsed& parsed, const Typed& typed) {

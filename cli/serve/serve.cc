@@ -156,7 +156,8 @@ base::Status prepare_start(const Parsed& parsed, const node::Config& config) {
     serve_this_machine(config);
     return {};
   }
-  server::declare_starter(server::Starter::kAutomatic);
+  const bool is_of_command = server::own_starter() == server::Starter::kCommand;  // `hiqlite exec --start`
+  server::declare_starter(is_of_command ? server::Starter::kCommand : server::Starter::kAutomatic);
   leave_application();
   if (!server::attach_only_dir().empty())
     return base::make_error(base::Code::kOwned,

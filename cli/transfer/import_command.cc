@@ -9,13 +9,16 @@
 #include <memory>
 #include <vector>
 
+#include "base/os/file_writers.h"
 #include "base/os/named_file.h"
 #include "base/text/ascii.h"
 #include "cli/run/file_users.h"
 #include "cli/transfer/session.h"
+#include "exec/copy.h"
 #include "exec/transfer/import.h"
 #include "exec/transfer/row_memory.h"
 #include "exec/transfer/text_file.h"
+#include "pages/tx.h"
 #include "server/http/copy_file.h"
 #include "vfs/mapped/placeholder.h"
 
@@ -57,6 +60,24 @@ std::string source_of(const std::string& given) {
   const std::string real = base::follow_links("/proc/self/fd/0");
   const bool has_wal = ::access(real.c_str(), R_OK) == 0 && ::access((real + "-wal").c_str(), R_OK) == 0;
   return given == "-" && has_wal ? real : given;
+}
+
+// `import --replace saved/shop.db` is probably meant for shop.db, and so are shop.db.gz and shop.db.bak.
+base::Status refuse_other_database(const std::string& path, const node::Config& config) {
+  const auto timeout_ms = static_cast<std::uint32_t>(config.commit_timeout_ms);
+  const rpc::AskNode ask = patient_asker(config.data_dir, timeout_ms);
+  const std::string file = path == "-" || path == "/dev/stdin" ? base::follow_links("/proc/self/fd/0") : path;
+  for (std::string name = file.substr(file.rfind('/') + 1); name != config.filename_db; name.erase(name.rfind('.'))) {
+    if (pages::valid_database_name(name)) {
+      HQL_ASSIGN(exists, rpc::find_database(ask, name, vfs::Purpose::kImport, timeout_ms).exists());
+      if (exists)
+        return base::make_error(base::Code::kArgument, "the file is named like the database " + name +
+                                                           ", but would replace " + config.filename_db + "; add --db " +
+                                                           name + ", or --db " + config.filename_db);
+    }
+    if (name.find('.') == std::string::npos) break;
+  }
+  return {};
 }
 
 std::string counted(std::uint64_t count, const std::string& noun) {
@@ -127,8 +148,9 @@ int run_import(const Parsed& parsed) {
     return report(base::make_error(base::Code::kArgument,
                                    path + " is a placeholder of `hiqlite run`, or a copy of one, and has no data; "
                                           "import a file of `hiqlite export`, or restore a backup"));
-  const bool is_own_descriptor = path == "/dev/stdin" || path.starts_with("/dev/fd/");
-  const bool is_in_use = S_ISREG(info.st_mode) && !is_own_descriptor && users_of_file(path) == FileUsers::kSome;
+  const bool is_own_descriptor = parsed.words[0] == "-" || path == "/dev/stdin" || path.starts_with("/dev/fd/");
+  const bool is_in_use = is_own_descriptor ? base::has_other_writer(path == "-" ? "/dev/stdin" : path)
+                                           : S_ISREG(info.st_mode) && users_of_file(path) == FileUsers::kSome;
   return run_session(parsed, [&](Session& session) -> base::Result<std::string> {
     // A file is read more than once, so a pipe goes to the disk first.
     const http::CopyFile piped(session.config.data_dir);
@@ -144,19 +166,21 @@ int run_import(const Parsed& parsed) {
     import.default_table = is_file ? table_of(without_gz(path)) : "";
     import.options.is_named_tsv = transfer::is_tsv_path(without_gz(path));
     import.replace_advice = "--replace to put the file in their place, or name another database with --db";
+    if (options->replace && options->preview == transfer::Preview::kNo && !parsed.has("db"))
+      import.allow = [&](transfer::Format format) {
+        return format == transfer::Format::kSqlite ? refuse_other_database(path, session.config) : base::ok();
+      };
     // A statement can take many times its length. Under a cgroup's limit no allocation fails: the kernel kills the process.
     session.supervisor.hold = [](std::size_t bytes) {
-      sqlite3_hard_heap_limit64(transfer::memory_for_rows() - static_cast<std::int64_t>(bytes));
-      return base::ok();
+    sqlite3_hard_heap_limit64(transfer::memory_for_rows() - static_cast<std::int64_t>(bytes));
+    return base::ok();
     };
     auto done = transfer::run_import(import, session.supervisor);
     if (!done)
       return base::Error{done.error().code, (path == "-" ? "standard input" : path) + ": " + done.error().message,
                          done.error().sqlite_code};
     if (is_in_use && done->format == transfer::Format::kSqlite)
-      done->warnings.add(path +
-                         " is open in another process, whose later writes are not imported; to move the database, stop "
-                         "that program first");
+      done->warnings.add((path == "-" ? "standard input" : path) + exec::kIsInUse);
     if (!is_file && done->statements == 0U)
       done->warnings.add("the input has no statement; check the program that writes it");
     session.clear_progress();
@@ -165,7 +189,7 @@ int run_import(const Parsed& parsed) {
     std::string warnings;
     for (const std::string& warning : done->warnings.texts()) warnings.append("warning: ").append(warning).append("\n");
     return parsed.has("json") && !parsed.has("quiet") ? "" : warnings;
-  });
+});
 }
 
 }  // namespace cli

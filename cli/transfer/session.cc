@@ -6,6 +6,7 @@
 
 #include "base/os/posix_env.h"
 #include "base/text/error_text.h"
+#include "cli/default_database.h"
 #include "cli/host.h"
 #include "cli/progress_line.h"
 #include "cli/run/reset.h"
@@ -57,16 +58,18 @@ base::Result<std::string> work_with(sqlite3* host, const node::Config& config, c
   Session session{config, {parsed.get("db", config.filename_db)}, {}, spare.path()};
   HQL_TRY(pages::valid_database_name(session.place.database));
   const auto timeout_ms = static_cast<std::uint32_t>(config.commit_timeout_ms);
-  if (const auto fresh = parsed.has("local") ? base::Index()
-                                             : rpc::wait_readable(asker(config, timeout_ms), {session.place.database},
-                                                                  rpc::kAcknowledged, timeout_ms);
+  const rpc::AskNode ask = patient_asker(config.data_dir, timeout_ms);
+  if (const auto fresh = parsed.has("local")
+                             ? base::Index()
+                             : rpc::wait_readable(ask, {session.place.database}, rpc::kAcknowledged, timeout_ms);
       !fresh)
     return base::make_error(
         fresh.error().code,
         fresh.error().message + (parsed.command->run == run_export ? "; --local exports what this node has" : ""));
   const vfs::Purpose purpose = parsed.command->run == run_import ? vfs::Purpose::kImport : vfs::Purpose::kUse;
-  HQL_ASSIGN(exists, find_database(config, session.place.database, purpose, timeout_ms).exists());
+  HQL_ASSIGN(exists, rpc::find_database(ask, session.place.database, purpose, timeout_ms).exists());
   session.place.exists = exists;
+  if (!parsed.has("db")) warn_of_default_database(config, databases_on_disk(config));
   ProgressLine line;
   session.clear_progress = [&line] { line.clear(); };
   session.supervisor.began = base::now();
@@ -91,7 +94,7 @@ int run_session(const Parsed& parsed, const std::function<base::Result<std::stri
   if (!config) return report(config.error());
   warn_of_embedded_node(parsed, *config);
   wait_for_resets(config->data_dir);
-  server::declare_starter(server::Starter::kAutomatic);
+  server::declare_starter(server::Starter::kCommand);
   const auto host = open_host();
   if (!host) return report(host.error());
   const auto started =

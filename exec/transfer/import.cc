@@ -48,7 +48,8 @@ base::Status warn_of_down_part(base::TextReader& text, Report& report) {
   text.rewind();
   HQL_TRY(text.read(head));
   if (const auto up = up_part_of(head); up && up->sql != head)
-    report.warnings.add("the file is a migration, and an import runs its down part too; use `hiqlite migrate`");
+    report.warnings.add(
+        "the file is a migration, and an import runs its down part too; use `hiqlite migrate --db NAME`");
   return {};
 }
 

@@ -12,6 +12,7 @@
 #include "server/backup/duty.h"
 #include "server/cluster/blank_guard.h"
 #include "server/service/backup/live_backups.h"
+#include "server/start/protection.h"
 #include "server/start/saved_settings.h"
 
 namespace server {
@@ -32,6 +33,7 @@ Steward::Steward(Parts parts)
       is_blank_(parts_.node.config().listens() && is_blank(parts_.node.config().data_dir)),
       restores_once_(parts_.node.config().is_saved("backup_restore")),
       lane_("hql-cluster", parts_.on_failure) {
+  parts_.backups.hold(is_turned_off(Guarded::kBackups));
   std::vector<http::Warning> none;
   guard_blank({}, false, none);
 }
@@ -51,7 +53,8 @@ void Steward::stop() {
   if (stopping_.exchange(true)) return;
   lane_.stop();
   // A founder may stop before the next tick, and must store its first backup.
-  if (is_started_ && is_blank_ && parts_.node.status().is_founder) parts_.backups.hold(false);
+  if (is_started_ && is_blank_ && parts_.node.status().is_founder)
+    parts_.backups.hold(is_turned_off(Guarded::kBackups));
   watch_.stop();
   addresses_.stop();
 }
@@ -64,7 +67,7 @@ void Steward::guard_blank(const node::NodeStatus& status, bool has_settings, std
       is_blank(data_dir) ? judge_blank_node(*parts_.live.get(), status, parts_.node.peer_vitals(), has_settings)
                          : BlankVerdict{.is_over = true};
   parts_.secrets.set_closure(verdict.closure);
-  parts_.backups.hold(verdict.holds_backups);
+  parts_.backups.hold(verdict.holds_backups || is_turned_off(Guarded::kBackups));
   if (!verdict.warning.empty()) found.push_back({http::kLessProtection, status.node_id, verdict.warning});
   is_blank_ = !verdict.is_over;
   if (verdict.is_over) unmark_blank(data_dir);

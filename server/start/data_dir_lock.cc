@@ -56,7 +56,8 @@ base::Result<DataDirLock> DataDirLock::take(const std::string& data_dir, base::N
   struct flock whole {};
   whole.l_type = F_WRLCK;
   whole.l_whence = SEEK_SET;
-  whole.l_len = own_starter() == Starter::kAutomatic ? kTemporaryLockLength : kLastingLockLength;
+  const bool is_temporary = own_starter() == Starter::kAutomatic || own_starter() == Starter::kCommand;
+  whole.l_len = is_temporary ? kTemporaryLockLength : kLastingLockLength;
   if (::fcntl(fd, F_OFD_SETLK, &whole) != 0) {
     if (errno != EAGAIN && errno != EACCES) return io_error("data_dir: cannot lock " + file);
     char text[128] = "";

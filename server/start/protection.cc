@@ -4,10 +4,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cstdlib>
 #include <map>
 #include <nlohmann/json.hpp>
-#include <set>
 #include <string_view>
 #include <vector>
 
@@ -31,6 +31,7 @@ constexpr std::size_t kFingerprintDigits = 8;  // enough to tell those apart
 
 struct Protection {
   const char* name;  // stored, so it never changes
+  Guarded part;
   bool is_on;
   bool is_needed;           // false: this configuration does not have the thing that it protects
   std::string secret = {};  // not empty: a rotation revokes the former value
@@ -49,6 +50,7 @@ bool is_real_secret(const char* key, const std::string& value) {
 }
 
 std::vector<Protection> protections_of(const node::Config& config) {
+  using enum Guarded;
   const bool has_http = !api_listen_address(config).empty();
   const bool has_login = config.has_login();
   const bool has_raft = config.listens();
@@ -56,25 +58,28 @@ std::vector<Protection> protections_of(const node::Config& config) {
   const bool has_key = !config.tls_api_key.empty() || !config.tls_raft_key.empty();
   const std::string backup_key = active_backup_key(config);
   return {
-      {"secret_api", !config.secret_api.empty(), has_http, config.secret_api},
-      {"api_users_file", !config.api_users_file.empty(), has_http},
-      {"api_users", !config.api_users.empty(), has_http},
-      {"listen_addr_api = none", config.listen_addr_api == "none", has_http && !has_login},
-      {"TLS for clients", config.api_tls(), has_http},
-      {"tls_api_cert", !config.tls_api_cert.empty(), has_http},
-      {"secret_raft", !config.secret_raft.empty(), has_raft, config.secret_raft},
-      {"TLS between nodes", config.raft_tls(), has_raft},
-      {"tls_raft_optional = false", config.raft_tls() && !config.tls_raft_optional, config.tls_raft_optional},
-      {"verified tls_raft_cert", !config.tls_raft_cert.empty() && !config.tls_raft_danger_tls_no_verify, has_raft},
-      {"tls_ca", !config.tls_ca.empty(), has_raft},
-      {"tls_key_password", is_real_secret("tls_key_password", config.tls_key_password), has_key},
-      {"enc_keys", is_real_secret("enc_keys", backup_key), true, backup_key},
-      {"enc_key_active", !config.enc_key_active.empty(), config.enc_keys.size() > 1},
-      {"s3_secret", is_real_secret("s3_secret", config.s3_secret), has_s3},
-      {"s3_sse", !config.s3_sse.empty(), has_s3},
-      {"s3_sse_kms_key_id", !config.s3_sse_kms_key_id.empty(), has_s3},
-      {"sql_functions = false", !config.sql_functions, true},
-      {"webhook_secret", is_real_secret("webhook_secret", config.webhook_secret), !config.webhook_url.empty()},
+      {"secret_api", kHttp, !config.secret_api.empty(), has_http, config.secret_api},
+      {"api_users_file", kHttp, !config.api_users_file.empty(), has_http},
+      {"api_users", kHttp, !config.api_users.empty(), has_http},
+      {"listen_addr_api = none", kHttp, config.listen_addr_api == "none", has_http && !has_login},
+      {"TLS for clients", kHttp, config.api_tls(), has_http},
+      {"tls_api_cert", kHttp, !config.tls_api_cert.empty(), has_http},
+      {"secret_raft", kWholeNode, !config.secret_raft.empty(), has_raft, config.secret_raft},
+      {"TLS between nodes", kWholeNode, config.raft_tls(), has_raft},
+      {"tls_raft_optional = false", kWholeNode, config.raft_tls() && !config.tls_raft_optional,
+       config.tls_raft_optional},
+      {"verified tls_raft_cert", kWholeNode, !config.tls_raft_cert.empty() && !config.tls_raft_danger_tls_no_verify,
+       has_raft},
+      {"tls_ca", kWholeNode, !config.tls_ca.empty(), has_raft},
+      {"tls_key_password", kWholeNode, is_real_secret("tls_key_password", config.tls_key_password), has_key},
+      {"enc_keys", kBackups, is_real_secret("enc_keys", backup_key), true, backup_key},
+      {"enc_key_active", kBackups, !config.enc_key_active.empty(), config.enc_keys.size() > 1},
+      {"s3_secret", kBackups, is_real_secret("s3_secret", config.s3_secret), has_s3},
+      {"s3_sse", kBackups, !config.s3_sse.empty(), has_s3},
+      {"s3_sse_kms_key_id", kBackups, !config.s3_sse_kms_key_id.empty(), has_s3},
+      {"sql_functions = false", kFunctions, !config.sql_functions, true},
+      {"webhook_secret", kWebhook, is_real_secret("webhook_secret", config.webhook_secret),
+       !config.webhook_url.empty()},
   };
 }
 
@@ -114,22 +119,54 @@ base::Result<ProtectionRecord> read_protection(const std::string& data_dir) {
   return record;
 }
 
-// For people. Empty: nothing. A protection that only a later release knows is missing too.
-base::Result<std::string> missing_protections(ProtectionRecord record, const node::Config& config) {
-  std::set<std::string> missing;
+using Missing = std::map<std::string, Guarded>;  // by the text for people
+
+// A protection that only a later release knows is missing too.
+base::Result<Missing> missing_protections(ProtectionRecord record, const node::Config& config) {
+  Missing missing;
   for (const Protection& protection : protections_of(config)) {
     const auto had = record.protections.extract(protection.name);
     if (had.empty() || !protection.is_needed || is_of_cluster(protection, config)) continue;
-    if (!protection.is_on) missing.insert(protection.name);
+    if (!protection.is_on) missing.emplace(protection.name, protection.part);
     HQL_ASSIGN(own, fingerprint_of(protection));
     const std::vector<std::string>& known = had.mapped();
     if (std::find(known.begin(), known.end(), own) != known.end() && own != known.back())
-      missing.insert(std::string("the latest value of ") + protection.name);
+      missing.emplace(std::string("the latest value of ") + protection.name, protection.part);
   }
-  for (const auto& unknown : record.protections) missing.insert(unknown.first);
+  for (const auto& unknown : record.protections) missing.emplace(unknown.first, Guarded::kWholeNode);
+  return missing;
+}
+
+std::string names_of(const Missing& missing) {
   std::string text;
-  for (const std::string& name : missing) text += (text.empty() ? "" : ", ") + name;
+  for (const auto& [name, part] : missing) text += (text.empty() ? "" : ", ") + name;
   return text;
+}
+
+// A bit for each Guarded. A command runs only one node.
+std::atomic<unsigned> g_turned_off{0};
+
+// Returns what the node is without, for people.
+const char* turn_off(Guarded part, node::Config& config) {
+  g_turned_off |= 1U << static_cast<unsigned>(part);
+  switch (part) {
+    case Guarded::kHttp:
+      config.listen_addr_api = "none";
+      return "HTTP";
+    case Guarded::kBackups:
+      // Without its keys the node could not even read its targets. A restore that is due must still find them.
+      config.backup_continuous = false;
+      if (config.backup_restore.empty()) config.s3_url.clear();
+      return "backups";
+    case Guarded::kWebhook:
+      return "its webhook";
+    case Guarded::kFunctions:
+      config.sql_functions = false;
+      return "hql_* functions for programs";
+    case Guarded::kWholeNode:
+      break;
+  }
+  return "";
 }
 
 bool may_lower(Starter starter, const ProtectionRecord& record) {
@@ -144,14 +181,17 @@ base::Error refuse_unprotected(const std::string& data_dir, const std::string& w
                               protection_path(data_dir));
 }
 
-base::Status check_starter(Starter starter, const node::Config& config, const std::string& data_dir) {
-  if (starter == Starter::kService) return {};
+// Returns what a command lacks, and can do without.
+base::Result<Missing> check_starter(Starter starter, const node::Config& config, const std::string& data_dir) {
+  if (starter == Starter::kService) return Missing();
   const auto record = read_protection(data_dir);
   if (!record) return refuse_unprotected(data_dir, record.error().message);
-  if (may_lower(starter, *record)) return {};
+  if (may_lower(starter, *record)) return Missing();
   HQL_ASSIGN(missing, missing_protections(*record, config));
-  if (!missing.empty()) return refuse_unprotected(data_dir, "it lacks " + missing);
-  return {};
+  for (const auto& [name, part] : missing)
+    if (starter != Starter::kCommand || part == Guarded::kWholeNode)
+      return refuse_unprotected(data_dir, "it lacks " + names_of(missing));
+  return std::move(missing);
 }
 
 // A start that may not lower the record keeps the protections that it does not need.
@@ -176,7 +216,8 @@ base::Status update_protection(const node::Config& config) {
   const auto stored = read_protection(config.data_dir);
   const ProtectionRecord before = stored ? *stored : ProtectionRecord();
   HQL_ASSIGN(missing, missing_protections(before, config));
-  if (!missing.empty()) base::log_warn("node: it has less protection than at its last start: it lacks " + missing);
+  if (!missing.empty())
+    base::log_warn("node: it has less protection than at its last start: it lacks " + names_of(missing));
   HQL_ASSIGN(after, record_after(before, own_starter(), config));
   if (stored && after == before) return {};
   if (after.protections.empty()) return base::posix_env().remove(protection_path(config.data_dir));
@@ -185,11 +226,16 @@ base::Status update_protection(const node::Config& config) {
   return base::write_file_atomic(base::posix_env(), config.data_dir, kProtectionFile, base::view_of(text));
 }
 
+std::string command_mark(pid_t pid) { return "command " + std::to_string(pid); }
+
 }  // namespace
 
 void declare_starter(Starter starter) {
   CHECK(starter != Starter::kProgram);
-  ::setenv(kStarterVariable, starter == Starter::kService ? "service" : "automatic", 1);
+  const std::string name = starter == Starter::kService   ? "service"
+                           : starter == Starter::kCommand ? command_mark(::getpid())
+                                                          : "automatic";
+  ::setenv(kStarterVariable, name.c_str(), 1);
 }
 
 std::string active_backup_key(const node::Config& config) {
@@ -201,21 +247,41 @@ std::string active_backup_key(const node::Config& config) {
 Starter own_starter() {
   const char* const value = std::getenv(kStarterVariable);
   const std::string_view name = value != nullptr ? value : "";
-  return name == "service" ? Starter::kService : name == "automatic" ? Starter::kAutomatic : Starter::kProgram;
+  if (name == command_mark(::getpid()) || name == command_mark(::getppid())) return Starter::kCommand;
+  if (name == "automatic" || name.starts_with("command ")) return Starter::kAutomatic;
+  return name == "service" ? Starter::kService : Starter::kProgram;
 }
 
 base::Status check_protection(const node::Config& config) {
-  return check_starter(own_starter(), config, config.data_dir);
+  HQL_TRY(check_starter(own_starter(), config, config.data_dir));
+  return {};
 }
+
+base::Status take_protection(node::Config& config) {
+  HQL_ASSIGN(missing, check_starter(own_starter(), config, config.data_dir));
+  g_turned_off = 0;
+  std::string parts;
+  for (const auto& [name, part] : missing)
+    if (!is_turned_off(part)) parts.append(parts.empty() ? "" : ", ").append(turn_off(part, config));
+  if (!missing.empty())
+    base::log_warn("node: this command lacks " + names_of(missing) + ", so it runs the node without " + parts);
+  return {};
+}
+
+bool is_turned_off(Guarded part) { return (g_turned_off >> static_cast<unsigned>(part) & 1U) != 0; }
 
 base::Status check_automatic_start(const std::optional<std::string>& given, const std::string& data_dir) {
   if (!has_protection_record(data_dir)) return {};
   const auto config = find_config(given);
-  if (config) return check_starter(Starter::kAutomatic, *config, data_dir);
-  return base::make_error(base::Code::kOwned, "this process cannot run the node: " + config.error().message);
+  if (!config)
+    return base::make_error(base::Code::kOwned, "this process cannot run the node: " + config.error().message);
+  HQL_TRY(
+      check_starter(own_starter() == Starter::kCommand ? Starter::kCommand : Starter::kAutomatic, *config, data_dir));
+  return {};
 }
 
 void record_protection(const node::Config& config) {
+  if (g_turned_off != 0) return;  // a revoked secret must not become the latest
   if (const base::Status updated = update_protection(config); !updated)
     base::log_warn("node: its protection is not recorded, so an automatic start could run it with less: " +
                    updated.error().message);

@@ -93,7 +93,8 @@ class Script {
     if (sql.starts_with('.'))
       return refused(cited(sql.substr(0, sql.find('\n'))) + " is a command of the sqlite3 shell, not SQL; remove it");
     if (begins_with(sql, {"VACUUM", ";"})) {
-      report_.warnings.add("VACUUM was skipped, since an import is one transaction; run it by `hiqlite exec`", line_);
+      report_.warnings.add("VACUUM was skipped, since an import is one transaction; run it by `hiqlite exec --db NAME`",
+                           line_);
       return {};
     }
     std::string_view name;

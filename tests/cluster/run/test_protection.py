@@ -3,12 +3,15 @@ import base64
 import http.client
 import json
 import os
+import select
+import socket
 import subprocess
+from pathlib import Path
 
 from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, finish
 
 # isort: split
-from harness import EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, scenes, wait_until
+from harness import EXTENSION, PATIENCE, Cluster, Server, free_ports, host_environment, read_plain, scenes, wait_until
 
 SECRET, NEXT_SECRET = "5f0c1a9e7b3d48c2a6e1", "c47e90b2d61f3a85e0b9"
 KEY, NEXT_KEY = (f"k{n}/" + base64.b64encode(bytes(range(n, n + 32))).decode() for n in (1, 2))
@@ -80,7 +83,7 @@ def launcher_cannot_read_the_configuration(workspace):
 
 def programs_and_commands_leave_the_node_alone(workspace):
     with Site(workspace) as site:
-        site.server.start(HQL_SECRET_API=SECRET)
+        site.server.start(HQL_SECRET_API=SECRET, HQL_SECRET_RAFT=NEXT_SECRET)
         attached = site.spawn(PYTHON, "-c", START + SQL_LOOP, ":memory:")
         assert ask(attached, "SELECT 1") == "[(1,)]"
         site.server.stop()
@@ -91,6 +94,38 @@ def programs_and_commands_leave_the_node_alone(workspace):
         site.wait_for_log("reads may be stale: this process does not run the node")
         assert site.log().count("it lacks secret_api") == 4 and site.anonymous() is None
         assert site.text("data/lock") == last_owner, "a refused process never looks like the owner"
+
+
+def command_runs_the_node_without_what_it_cannot_protect(workspace):
+    def backups():
+        return {path: path.read_bytes() for path in Path(site.path("data/backup")).rglob("*") if path.is_file()}
+
+    with Site(workspace) as site, socket.create_server(("127.0.0.1", 0)) as receiver:
+        site.write("node.toml", site.text("node.toml") + "backup_continuous = true\n")
+        service = {"HQL_SECRET_API": SECRET, "HQL_ENC_KEYS": NEXT_KEY + "," + KEY, "HQL_WEBHOOK_SECRET": SECRET}
+        webhook = {"HQL_WEBHOOK_URL": f"http://127.0.0.1:{receiver.getsockname()[1]}/", "HQL_WEBHOOK_DB": "app.db"}
+        site.server.start(HQL_ENC_KEYS=KEY).stop()
+        site.server.start(**service).execute("CREATE TABLE t(x)", db="app.db")
+        site.server.run("backup")
+        site.server.stop()
+        record, before = site.text(RECORD), backups()
+
+        importing = site.spawn(HIQLITE, "import", *site.options, "--db", "app.db", "--table", "t", "-")
+        wait_until(site.server.status, "the import to run the node")
+        assert site.anonymous() is None and site.server.run("backup", check=False).returncode == 1
+        importing.stdin.write("x\n1\n")
+        assert finish(importing) == 0 and "lacks enc_keys, secret_api, so it runs the node without backups, HTTP" in site.log()
+        said = site.hiqlite("exec", "--start", "--db", "app.db", "INSERT INTO t VALUES (2)", HQL_ENC_KEYS=KEY, **webhook).stderr
+        assert "the latest value of enc_keys" in said and "its webhook" in said, said
+        assert not select.select([receiver], [], [], 0)[0], "no unsigned post"
+        assert (site.text(RECORD), backups()) == (record, before)
+        assert "it lacks enc_keys, secret_api" in site.refusal()
+
+        site.server.start(**service).run("status", "--wait", "healthy")
+        site.server.stop()
+        site.hiqlite("restore", "--db", "app.db", "-o", "restored.db", **service)
+        assert read_plain(site.path("restored.db"), "SELECT x FROM t") == ["1", "2"]
+        assert "lacks" not in site.hiqlite("export", "--db", "app.db", **service).stderr
 
 
 def each_protection_counts(workspace):
@@ -164,4 +199,5 @@ def record_that_is_not_understood(workspace):
 
 SCENES = scenes(launcher_waits_for_the_service, launcher_cannot_read_the_configuration, rotation_revokes_the_former_secret,
                 node_without_http_needs_no_login, record_that_is_not_understood,
-                slow=(programs_and_commands_leave_the_node_alone, operator_lowers_the_protection, each_protection_counts))
+                slow=(programs_and_commands_leave_the_node_alone, command_runs_the_node_without_what_it_cannot_protect,
+                      operator_lowers_the_protection, each_protection_counts))
