@@ -71,7 +71,9 @@ std::optional<Cell> number_in(std::string_view text, char decimal) {
   const bool may_have_groups = !text.starts_with('0');
   std::size_t digits = take_digits();
   const char* const other = decimal == '.' ? "," : ".";
-  if (may_have_groups && digits >= 1 && digits <= 3 && !text.empty())
+  // 1.095E+01 has decimals, and no thousands.
+  const bool is_scientific = text.starts_with(other) && text.size() > 4 && (text[4] == 'e' || text[4] == 'E');
+  if (may_have_groups && !is_scientific && digits >= 1 && digits <= 3 && !text.empty())
     while (take_one_of(text, {other, " ", "'", kNoBreakSpace, "\xe2\x80\xaf", "\xe2\x80\x99"}))
       if (take_digits() != 3) return std::nullopt;
   if (text.starts_with(decimal)) {

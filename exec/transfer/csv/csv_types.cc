@@ -135,6 +135,7 @@ struct ColumnSurvey {
   char first_mark = 0;  // of a column that is declared numeric
   bool has_number = false;
   bool has_plain_number = false;  // without such quotes
+  bool has_price = false;         // such as 10.95
   bool has_infinity = false;
   bool has_blob = false;
 
@@ -228,6 +229,7 @@ class TypeSurvey {
     const bool fits_comma = seen.comma.add(text, with_comma, ',', line);
     if (!fits_point && !fits_comma) return seen.text.note(text, line);
     seen.has_number = true;
+    seen.has_price = seen.has_price || (!fits_comma && text.size() > 3 && text[text.size() - 3] == '.');
     seen.fractions.add(text, line);
     if (has_needless_quotes(field, layout_.dialect.separator))
       seen.quoted.note(text, line);
@@ -274,6 +276,7 @@ class TypeSurvey {
         marks.has_point = true;
         if (is_numeric || fractions.look_like_amounts()) marks.has_sure_point = true;
       }
+      if (columns_[i].text && columns_[i].has_price) marks.has_sure_point = true;  // beside an "n/a"
       if (shown_mark(i) != ',' || has_lists(i)) continue;
       marks.has_comma = true;
       if (is_numeric || fractions.are_surely_decimal()) marks.has_sure_comma = true;
@@ -288,7 +291,7 @@ class TypeSurvey {
     const char shown = shown_mark(column);
     if (shown == 0 || kind_at(column) == Kind::kNumber) return false;
     if (shown == ',' && has_lists(column)) return true;
-    const bool uses_points = layout_.dialect.separator == ',' ? marks.has_point : marks.has_sure_point;
+    const bool uses_points = marks.has_sure_point || (marks.has_point && layout_.dialect.separator == ',');
     if (shown == ',' && uses_points && !has_semicolons() && !marks.has_proven_comma) return true;
     if (fractions.look_like_amounts()) return false;
     if (shown == ',') return fractions.twin || (marks.has_point && !has_semicolons());
