@@ -42,8 +42,7 @@ int run_migrate(const Parsed& parsed) {
   server::declare_starter(server::Starter::kCommand);
   const auto host = open_host();
   if (!host) return failed(host.error());
-  const auto started =
-      ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
+  const base::Status started = start_or_attach(host->get(), parsed);
   if (!started) return failed(started.error());
   if (!parsed.has("db")) warn_of_default_database(*config, databases_on_disk(*config));
   const auto applied = apply_folder(parsed.get("db", config->filename_db), parsed.words[0], timeout_ms);

@@ -97,8 +97,7 @@ int run_session(const Parsed& parsed, const std::function<base::Result<std::stri
   server::declare_starter(server::Starter::kCommand);
   const auto host = open_host();
   if (!host) return report(host.error());
-  const auto started =
-      ask_sql(host->get(), parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config"));
+  const base::Status started = start_or_attach(host->get(), parsed);
   if (!started && started.error().code == base::Code::kPermission)
     return report(
         base::make_error(base::Code::kPermission, "only the user of the node can " + std::string(parsed.command->name) +

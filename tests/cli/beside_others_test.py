@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "cluster"))
 from cli_test import serving  # noqa: E402
-from harness import BIN, PATIENCE, Cluster, host_environment, read_proc, scenes, wait_until  # noqa: E402
+from harness import BIN, PATIENCE, Cluster, Server, host_environment, read_proc, scenes, wait_until  # noqa: E402
 
 IN_USE = "is open in another process"
 
@@ -77,6 +77,24 @@ def commands_wait_for_the_next_owner(workspace):
     assert first.execute("SELECT a FROM u").stdout == "8\n"
 
 
+def commands_start_while_a_service_takes_over(workspace):
+    service, file, imports = serving(workspace), Path(workspace.path, "t.csv"), 0
+    file.write_text("a\n7\n")
+    service.execute("CREATE TABLE t(a)")
+    for _ in range(5):
+        service.stop()
+        replacement = Server(service.config, service.data_dir, 1).start(command=("serve", "--while-used"))
+        service.start(wait_ready=False)
+        while replacement.alive():
+            with started(service, "import", str(file)) as importing, started(service, "export", "--query", "SELECT 1") as export:
+                for command in (importing, export):
+                    said = command.communicate(timeout=PATIENCE)
+                    assert command.returncode == 0, said
+            imports += 1
+        wait_until(lambda: (service.status() or {}).get("pid") == service.process.pid, "the service")
+    assert service.execute("SELECT count(*) FROM t").stdout == f"{imports}\n"
+
+
 def migration_outwaits_another_command(workspace):
     server, folder = serving(workspace, "idle_transaction_timeout_ms = 0"), Path(workspace.path)
     for name, sql in (("endless", "CREATE TABLE t AS WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT count(*) FROM n;"),
@@ -93,4 +111,5 @@ def migration_outwaits_another_command(workspace):
             assert waiter.communicate(timeout=PATIENCE)[0] == "1 applied\n"
 
 
-SCENES = scenes(file_in_use_gets_a_warning, slow=(service_waits_for_an_import, commands_wait_for_the_next_owner, migration_outwaits_another_command))
+SCENES = scenes(file_in_use_gets_a_warning, slow=(service_waits_for_an_import, commands_wait_for_the_next_owner,
+                                                  commands_start_while_a_service_takes_over, migration_outwaits_another_command))
