@@ -156,13 +156,11 @@ class ImageFactory {
                                                              const PageFile& /*file*/) {
     return base::make_error(base::Code::kRefused, "database " + name + " cannot be made from a file");
   }
-  // Undoes place() for each database that is not in `keep` (sorted) and has an id above `after`.
-  // Its pages become the file `<folder>/<id>`. Apply lane.
-  virtual base::Status reclaim(const std::vector<std::string>& /*keep*/, DatabaseId /*after*/,
-                               const std::string& /*folder*/) {
+  // Removes what place() has left of each database that is not in `keep` (sorted) and has an id above `after`. Apply lane.
+  virtual base::Status remove_placed(const std::vector<std::string>& /*keep*/, DatabaseId /*after*/) {
     return base::ok();
   }
-  // Opens a database at start-up, before the lanes run; see vfs::Database::open.
+  // Opens a database at start-up, or on the apply lane one that place() has left; see vfs::Database::open.
   // Afterwards status().applied is its position in the log.
   // kForeignWrite: the log does not know the content. But if the content
   // may be ahead of the log and `adopt` is not empty, `adopt` decides.

@@ -17,6 +17,7 @@ hql_library(vfs
     process/attached_database.cc process/attached_node.cc process/child_file.cc process/fork.cc process/inherited_file.cc
     process/launcher_fence.cc process/moved_file.cc
     repair/file_ids.cc repair/file_repair.cc repair/file_stamp.cc repair/own_files.cc repair/received_file.cc
+    repair/retired_file.cc
     shim/capture.cc shim/chain_writer.cc shim/connection_table.cc shim/failed_commit.cc shim/first_pragmas.cc
     shim/held_commit.cc shim/interrupt.cc shim/last_error.cc
     shim/names.cc shim/open_check.cc shim/open_file.cc shim/other_databases.cc shim/postponed_commit.cc

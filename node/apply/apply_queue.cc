@@ -227,7 +227,7 @@ void ApplyQueue::pump(DatabaseId id) {
   Item& item = database.items.front();
   if (database.stopped && item.effect != Effect::kDrop) return;
   // Files are known by name: the ones of a dropped namesake go first. done() of its drop pumps this one.
-  if (item.effect == Effect::kCreate && oldest_named(database.name) != id) return;
+  if (item.effect == Effect::kCreate && (reopening_ || oldest_named(database.name) != id)) return;
   if (item.effect == Effect::kPublish && database.frame_bytes >= frame_bytes_max_ &&
       database.items.size() >= kBacklogMin)
     return frames_reached_(id);

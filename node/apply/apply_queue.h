@@ -54,8 +54,9 @@ class ApplyQueue {
   // Makes a database what another node has, whether it is here or not, and durably: its files are made, changed, or set aside when they cannot be
   // opened. Those of another database of that name are dropped. It goes on with what comes after `state.at`. kFull, kIo, kDiverged.
   void install(const CatalogueRow& row, pages::Replacement state, std::function<void(base::Status)> done);
-  // Moves the files of databases that an earlier process has installed, and that the log does not know, into `folder`.
-  void reclaim(const std::string& folder, std::function<void(base::Status)> done);
+  // Opens the databases of `rows` that an earlier process has installed, and that the log does not know. Removes other such files.
+  // One that is not in the state of its row is stopped until install(). kFull, kOwned, kIo: call it again.
+  void reopen(const std::vector<CatalogueRow>& rows, std::function<void(base::Status)> done);
   // The log begins anew after this catalogue: nothing of before is to be applied, and other databases are dropped. A database that the
   // snapshot has left out is stopped until the log drops it.
   void jump(const Catalogue& catalogue);
@@ -123,6 +124,7 @@ class ApplyQueue {
     std::uint64_t frame_bytes = 0;
   };
   using InstallingPtr = std::shared_ptr<Installing>;
+  void add_reopened(const CatalogueRow& row, SharedImage image);
   void make_way(const InstallingPtr& installing);
   void make_files(const InstallingPtr& installing);
   void take_state(const InstallingPtr& installing);
@@ -167,6 +169,7 @@ class ApplyQueue {
   std::function<void(base::DatabaseId)> frames_reached_;
   bool started_ = false;
   bool halted_ = false;
+  bool reopening_ = false;                                   // no files are created meanwhile
   std::map<std::string, std::set<base::DatabaseId>> named_;  // the ids of databases_
   std::vector<base::DatabaseId> at_work_;
   std::vector<base::DatabaseId> shown_;  // since the last at_work()

@@ -1,4 +1,5 @@
 // The apply queue installs a database that was copied from another node.
+#include <algorithm>
 #include <utility>
 
 #include "node/apply/apply_queue.h"
@@ -23,15 +24,47 @@ void ApplyQueue::install(const CatalogueRow& row, pages::Replacement state, std:
   make_way(std::make_shared<Installing>(Installing{row, std::move(state), std::move(done)}));
 }
 
-void ApplyQueue::reclaim(const std::string& folder, std::function<void(Status)> done) {
+// A plain SQLite may have these files open. So they stay where they are, and take what has changed as a transaction.
+void ApplyQueue::reopen(const std::vector<CatalogueRow>& rows, std::function<void(Status)> done) {
+  const DatabaseId after{decided_.value};
+  std::vector<CatalogueRow> unknown = rows;
+  std::erase_if(unknown, [&](const CatalogueRow& row) { return row.id <= after || named_.contains(row.name); });
   std::vector<std::string> keep;
   keep.reserve(named_.size());
   for (const auto& [name, ids] : named_) keep.push_back(name);
-  apply_.post([this, keep = std::move(keep), after = DatabaseId{decided_.value}, folder, done = std::move(done)] {
-    loop_.post([this, done, status = factory_.reclaim(keep, after, folder)] {
-      if (!halted_) done(status);
+  reopening_ = true;
+  apply_.post([this, unknown = std::move(unknown), keep = std::move(keep), after, done = std::move(done)]() mutable {
+    std::vector<std::pair<CatalogueRow, SharedImage>> opened;
+    Status status;
+    for (const CatalogueRow& row : unknown) {
+      auto image = factory_.open(row.name, row.id, row.page_size, {}, {});
+      if (image) {
+        keep.push_back(row.name);
+        opened.emplace_back(row, std::move(*image));
+      } else if (image.error().code == Code::kFull || image.error().code == Code::kOwned) {
+        status = image.error();
+        break;
+      }
+    }
+    std::sort(keep.begin(), keep.end());
+    if (status) status = factory_.remove_placed(keep, after);
+    loop_.post([this, opened = std::move(opened), status, done] {
+      if (halted_) return;
+      for (const auto& [row, image] : opened) add_reopened(row, image);
+      reopening_ = false;
+      for (const DatabaseId id : ids()) pump(id);
+      done(status);
     });
   });
+}
+
+// Another state than that of the row may be one that a forced reconfiguration has given up. So only its pages count.
+void ApplyQueue::add_reopened(const CatalogueRow& row, SharedImage image) {
+  const pages::ImageStatus found = image->status();
+  if (databases_.contains(row.id)) stop(row.id, base::make_error(Code::kDropped, "its creation has come meanwhile"));
+  const Ledger::Database database{row.id, row.created, row.name, row.page_size, row.last, row.digest, row.size, {}};
+  add_opened(database, std::move(image), pages::ImageState::kInstalling, found.applied);
+  if (found.applied == row.last && found.digest == row.digest) resume(row.id, found.applied);
 }
 
 // Another database of that name goes first; and what is being applied ends.

@@ -90,21 +90,13 @@ void Catchup::begin_whole(base::NodeId leader) {
   site_.events.add("copy",
                    "snapshot transfer from " + site_.node_name(leader) +
                        ": its log no longer has everything that this node lacks, or a replay would take longer");
-  if (meta_.get().copied <= databases_.ledger().at().index) return fetch_whole(leader);
-  // A restart may have interrupted an installation. No catalogue names its new databases, so their files become spools again.
-  reclaiming_ = true;
-  databases_.applying().reclaim(spool_folder(site_.config.data_dir), [this, leader](const Status& status) {
-    reclaiming_ = false;
-    if (!status) return failed(status.error());
-    fetch_whole(leader);
-  });
-}
-
-void Catchup::fetch_whole(base::NodeId leader) {
-  fetch_.begin(leader, std::nullopt, [this](base::Result<Copied> copied) {
+  const auto fetched = [this](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
     begin_install(std::move(*copied));
-  });
+  };
+  // A restart may have interrupted an installation. No catalogue names its new databases.
+  if (meta_.get().copied > databases_.ledger().at().index) return fetch_.resume(leader, fetched);
+  fetch_.begin(leader, std::nullopt, fetched);
 }
 
 void Catchup::begin_repair(base::NodeId leader, base::DatabaseId db) {

@@ -58,12 +58,11 @@ class Catchup {
   [[nodiscard]] bool takes_all() const { return needed_ || (whole_ && busy()); }
 
  private:
-  [[nodiscard]] bool busy() const { return reclaiming_ || fetch_.running() || copied_; }
+  [[nodiscard]] bool busy() const { return fetch_.reopening() || fetch_.running() || copied_; }
   void log_progress();
   void expire_spools();
   void hand_over();
   void begin_whole(base::NodeId leader);
-  void fetch_whole(base::NodeId leader);
   void begin_repair(base::NodeId leader, base::DatabaseId db);
   void failed(const base::Error& why);
   void succeeded();
@@ -92,7 +91,6 @@ class Catchup {
   CopyLink link_;
   CopyFetch fetch_;
   bool needed_ = false;
-  bool reclaiming_ = false;
   bool whole_ = false;                 // all databases and the log; else one database
   bool log_waits_ = false;             // for the core, between steps 1 and 2
   std::optional<Copied> copied_;       // what is being installed

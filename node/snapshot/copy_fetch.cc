@@ -44,11 +44,17 @@ void CopyFetch::begin(base::NodeId source, std::optional<base::DatabaseId> only,
   CHECK(!done_);
   done_ = std::move(done);
   only_ = only;
+  resumes_ = false;
   ++attempt_;
   batch_max_ = kCopyBatchMax;
   moved_ = UINT64_MAX;
   progress_ = {source, "", 0, progress_.pages_moved, site_.self.id};
   begin_round(CopyRound::kMoving);
+}
+
+void CopyFetch::resume(base::NodeId source, Done done) {
+  begin(source, std::nullopt, std::move(done));
+  resumes_ = true;
 }
 
 CopyStatus CopyFetch::progress() const {
@@ -85,7 +91,18 @@ void CopyFetch::begin_round(CopyRound round) {
     if (!body) return fail(body.error());
     auto plan = decode_copy_plan(*body);
     if (!plan) return fail(plan.error());
+    if (std::exchange(resumes_, false)) return reopen(std::move(*plan));
     take_plan(std::move(*plan));
+  });
+}
+
+void CopyFetch::reopen(CopyPlan plan) {
+  plan_ = std::move(plan);
+  reopening_ = true;
+  databases_.applying().reopen(plan_.catalogue.rows, [this](const base::Status& status) {
+    reopening_ = false;
+    if (!status) return fail(status.error());
+    if (running()) take_plan(std::exchange(plan_, {}));
   });
 }
 

@@ -41,11 +41,15 @@ class CopyFetch {
 
   // From `source`: all its databases, or only `only`, and then without the shared state. One at a time.
   void begin(base::NodeId source, std::optional<base::DatabaseId> only, Done done);
+  // As begin() for all databases. First it reopens those that an interrupted installation has left.
+  void resume(base::NodeId source, Done done);
   // Ends a running fetch with that error. The next one goes on with the spools, whoever sends.
   void fail(const base::Error& why);
   // Forgets and removes the spools of all other databases.
   void keep_spools(std::set<base::DatabaseId> keep);
   [[nodiscard]] bool running() const { return done_ != nullptr; }
+  // No fetch may begin until this is over, also if the last one has failed.
+  [[nodiscard]] bool reopening() const { return reopening_; }
   [[nodiscard]] CopyStatus progress() const;
 
  private:
@@ -60,6 +64,7 @@ class CopyFetch {
     int tries = 0;
   };
   void begin_round(CopyRound round);
+  void reopen(CopyPlan plan);
   void take_plan(CopyPlan plan);
   // False: only the sender's present state will do.
   [[nodiscard]] bool row_suffices(const CatalogueRow& row) const;
@@ -84,6 +89,8 @@ class CopyFetch {
   std::optional<base::DatabaseId> only_;
   CopyStatus progress_;  // without the running passes
   std::size_t batch_max_ = 0;
+  bool resumes_ = false;
+  bool reopening_ = false;
 
   // The round.
   CopyRound round_ = CopyRound::kMoving;

@@ -593,10 +593,9 @@ Result<std::unique_ptr<pages::DatabaseImage>> SimImages::place(const std::string
   return keep(name, std::move(image));
 }
 
-Status SimImages::reclaim(const std::vector<std::string>& keep, base::DatabaseId after, const std::string& folder) {
+Status SimImages::remove_placed(const std::vector<std::string>& keep, base::DatabaseId after) {
   base::Env& env = *parts_.env;
   HQL_ASSIGN(entries, env.list(parts_.dir));
-  HQL_TRY(env.make_dir(folder));
   for (const std::string& entry : entries) {
     const std::string name(base::without_suffix(entry, {".sums"}));
     if (name == entry || std::binary_search(keep.begin(), keep.end(), name)) continue;
@@ -605,8 +604,6 @@ Status SimImages::reclaim(const std::vector<std::string>& keep, base::DatabaseId
     const auto head = unframe(bytes, 0);
     const std::uint64_t id = head ? base::load_u64(head->data()) : 0;
     if (!head || id <= after.value) continue;
-    HQL_ASSIGN(spool, env.open(folder + "/" + std::to_string(id), base::OpenMode::kCreate));
-    HQL_TRY(spool->write(0, base::ByteView(bytes).subspan(8 + head->size())));
     HQL_TRY(env.remove(path));
   }
   return env.sync_dir(parts_.dir);

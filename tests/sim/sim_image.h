@@ -330,8 +330,7 @@ class SimImages final : public pages::ImageFactory {
                                                            const pages::Adopt& adopt) override;
   base::Result<std::unique_ptr<pages::DatabaseImage>> place(const std::string& name, base::DatabaseId db,
                                                             base::LogId at, const pages::PageFile& file) override;
-  base::Status reclaim(const std::vector<std::string>& keep, base::DatabaseId after,
-                       const std::string& folder) override;
+  base::Status remove_placed(const std::vector<std::string>& keep, base::DatabaseId after) override;
   base::Status set_aside(const std::string& name, const std::string& suffix) override;
   base::Result<base::LogId> recorded_base(const std::string& name) override;
   // CHECKs the write path of every image. Call it between two tasks.

@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "vfs/image/open_files.h"
+#include "vfs/repair/retired_file.h"
 
 namespace vfs {
 namespace {
@@ -180,16 +181,13 @@ void DatabaseImpl::drop(std::function<void(base::Status)> done) {
   // Remove the names at once, so that they can be created again. Open
   // connections keep the files, now without names, until they close.
   post(params_.maintenance, [this, done = std::move(done)]() mutable {
-    base::Status removed = base::ok();
     (void)is_at_rest();
     end_views();
     // Close our connection while the names still exist. SQLite logs the close of
     // a file without a name, and at exit the host's log callback may be gone.
     connection_.reset();
-    for (const char* suffix : {".sums", "", "-wal", "-shm"}) {
-      const base::Status status = params_.env->remove(path_ + suffix);
-      if (!status && status.error().code != base::Code::kNotFound && removed) removed = named(status.error());
-    }
+    base::Status removed = remove_database_files(*params_.env, path_);
+    if (!removed) removed = named(removed.error());
     if (const base::Status synced = params_.env->sync_dir(params_.dir); !synced && removed)
       removed = named(synced.error());
     {

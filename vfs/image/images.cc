@@ -14,6 +14,7 @@
 #include "pages/files.h"
 #include "vfs/image/open_files.h"
 #include "vfs/repair/received_file.h"
+#include "vfs/repair/retired_file.h"
 
 namespace vfs {
 namespace {
@@ -175,12 +176,11 @@ class ImagesImpl final : public Images {
     const base::Status placed = place_file(params, at, file);
     auto image = placed ? listed(Database::open(params, {})) : listed(placed.error());
     // If this fails too, the next attempt quarantines the files.
-    if (!image) static_cast<void>(take_back_file(*params.env, params.dir + "/" + name, file.path));
+    if (!image) static_cast<void>(remove_database_files(*params.env, params.dir + "/" + name));
     return image;
   }
-  base::Status reclaim(const std::vector<std::string>& keep, base::DatabaseId after,
-                       const std::string& folder) override {
-    return reclaim_files(*params_.env, params_.dir, keep, after, folder);
+  base::Status remove_placed(const std::vector<std::string>& keep, base::DatabaseId after) override {
+    return remove_placed_files(*params_.env, params_.dir, keep, after);
   }
   base::Result<std::unique_ptr<pages::DatabaseImage>> open(const std::string& name, base::DatabaseId db,
                                                            std::uint32_t page_size,

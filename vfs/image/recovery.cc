@@ -18,6 +18,7 @@
 #include "vfs/image/database_impl.h"
 #include "vfs/image/open_files.h"
 #include "vfs/repair/file_stamp.h"
+#include "vfs/repair/retired_file.h"
 
 namespace vfs {
 namespace {
@@ -151,10 +152,7 @@ base::Status DatabaseImpl::create_files(base::LogId id, const pages::CreateDatab
     return named(base::make_error(base::Code::kArgument, "its page size is another one"));
   if (const base::Status kept = set_stranger_aside(); !kept) return named(kept.error());
   // Remove what is left of a creation that a crash ended, or of a dropped database with this name.
-  for (const char* suffix : {kSums, "-wal", "-shm", ""}) {
-    const base::Status removed = params_.env->remove(path_ + suffix);
-    if (!removed && removed.error().code != base::Code::kNotFound) return named(removed.error());
-  }
+  if (const base::Status removed = remove_database_files(*params_.env, path_); !removed) return named(removed.error());
   // Create the file of the hashes first, without a record. If this creation
   // fails or is cut off, the files can later be recognised as ours.
   HQL_ASSIGN(sums_file, pages::SumsFile::open(*params_.env, path_ + kSums));

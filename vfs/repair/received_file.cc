@@ -11,13 +11,10 @@
 #include "base/text/c_locale.h"
 #include "vfs/image/database_impl.h"
 #include "vfs/repair/file_stamp.h"
+#include "vfs/repair/retired_file.h"
 
 namespace vfs {
 namespace {
-
-base::Status ignore_not_found(const base::Status& status) {
-  return !status && status.error().code == base::Code::kNotFound ? base::ok() : status;
-}
 
 base::Status write_all_hashes(pages::SumsFile& file, const pages::PageSums& sums) {
   constexpr std::uint64_t kBlockPages = 512;
@@ -60,16 +57,9 @@ base::Status place_file(const DatabaseParams& params, base::LogId at, const page
   return sums_file->write_record(record);
 }
 
-base::Status take_back_file(base::Env& env, const std::string& path, const std::string& to) {
-  HQL_TRY(ignore_not_found(env.rename(path, to)));
-  for (const char* suffix : {"-wal", "-shm", ".sums"}) HQL_TRY(ignore_not_found(env.remove(path + suffix)));
-  return base::ok();
-}
-
-base::Status reclaim_files(base::Env& env, const std::string& dir, const std::vector<std::string>& keep,
-                           base::DatabaseId after, const std::string& folder) {
+base::Status remove_placed_files(base::Env& env, const std::string& dir, const std::vector<std::string>& keep,
+                                 base::DatabaseId after) {
   HQL_ASSIGN(entries, env.list(dir));
-  HQL_TRY(env.make_dir(folder));
   const std::string inside = dir + "/";
   for (const std::string& entry : entries) {
     const std::string name(base::without_suffix(entry, {".sums"}));
@@ -79,11 +69,9 @@ base::Status reclaim_files(base::Env& env, const std::string& dir, const std::ve
     if (stamp_of(path + "-wal").size > 0) continue;  // place_file() has not left it like that
     HQL_ASSIGN(sums_file, pages::SumsFile::open(env, inside + entry, base::OpenMode::kReadOnly));
     const pages::SumsRecord& record = sums_file->record();
-    // Without a record the id is 0. No database has that id, so the transfer removes the file.
     if (record.generation == 0 ? stamp_of(path).size < kSmallFile : record.db > after)
-      HQL_TRY(take_back_file(env, path, folder + "/" + std::to_string(record.db.value)));
+      HQL_TRY(remove_database_files(env, path));
   }
-  HQL_TRY(env.sync_dir(folder));
   return env.sync_dir(dir);
 }
 
