@@ -18,6 +18,7 @@ struct ErrorFacts {
   std::string cause = {};          // the message without its advice; set by advised_error()
   bool states_outcome = false;     // the message already says that nothing was changed
   bool malformed_request = false;  // another node could not decode a forwarded request
+  bool majority_is_full = false;   // so another leader would refuse the transaction too
 };
 
 const ErrorFacts& facts_of(const Error& error);

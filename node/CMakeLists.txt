@@ -20,5 +20,5 @@ hql_library(node
     storage/listed.cc storage/own_files.cc
     storage/meta.cc storage/meta_store.cc storage/migration.cc storage/recovery.cc storage/scrub.cc storage/shared_file.cc storage/upkeep.cc
     write/chain_turns.cc write/lease.cc write/lease_desk.cc write/lease_exchange.cc write/lease_frames.cc write/origins.cc write/proposal.cc
-    write/chain_pace.cc write/migration_hold.cc write/stuck_writers.cc
+    write/chain_pace.cc write/chain_room.cc write/migration_hold.cc write/stuck_writers.cc
   DEPS base raft wal pages cache kv)

@@ -194,6 +194,7 @@ void NodeImpl::on_raft(const Peer& from, const Frame& frame) {
   // A new leader's clock counts from its win. The former leader may have renewed sessions until then.
   if (std::holds_alternative<raft::VoteReply>(message->body) && !rooms_->driver.core().is_leader())
     rooms_->driver.mark_tick();
+  if (!rooms_->chain_room.takes(*message)) return;
   rooms_->driver.core().step(std::move(*message));
   rooms_->driver.pump();
   rooms_->formation.check_joined();

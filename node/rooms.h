@@ -36,6 +36,7 @@
 #include "node/storage/scrub.h"
 #include "node/storage/shared_file.h"
 #include "node/storage/upkeep.h"
+#include "node/write/chain_room.h"
 #include "node/write/chain_turns.h"
 #include "node/write/lease_exchange.h"
 #include "node/write/stuck_writers.h"
@@ -68,6 +69,7 @@ struct Rooms {
   Freshness freshness;
   Statements statements;
   Leadership leadership;
+  ChainRoom chain_room;
   ChainPace chain_pace;
   Staging staging;
   LeaseExchange lease_exchange;

@@ -408,6 +408,9 @@ void ApplyQueue::done(DatabaseId id, const Status& status) {
   if (halted_ || it == databases_.end() || it->second.items.empty()) return;
   Database& database = it->second;
   Item& item = database.items.front();
+  // The drop would wait behind a transaction that has no room, although it frees the room.
+  if (!status && status.error().code == Code::kFull && database.items.back().effect == Effect::kDrop)
+    return stop(id, base::make_error(Code::kDropped, "it was dropped"));
   if (!status && (status.error().code == Code::kFull || status.error().code == Code::kIo)) {
     if (status.error().code == Code::kFull) hooks_.met_full_disk();
     loop_.post_at(env_.now() + kRetry, [this, id] {

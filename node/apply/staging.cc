@@ -33,7 +33,7 @@ bool Staging::step(base::DatabaseId db, Work& work) {
     image->unstage();
     return false;
   }
-  if (!work.given_up && driver_.full()) give_up(db, disk_is_full(site_.config.data_dir));
+  if (!work.given_up && (driver_.full() || room_.has_given_up())) give_up(db, disk_is_full(site_.config.data_dir));
   if (work.given_up || work.staged >= chain->parts.size()) return true;
   work.busy = true;
   if (work.read.empty()) {

@@ -10,6 +10,7 @@
 
 #include "node/apply/databases.h"
 #include "node/site.h"
+#include "node/write/chain_room.h"
 
 namespace node {
 
@@ -17,8 +18,8 @@ class Staging {
  public:
   // This node works on the open chain of that database, and has staged so many of its parts. UINT32_MAX: it has given up.
   using Progress = std::function<void(base::DatabaseId, std::uint32_t parts)>;
-  Staging(Site& site, const Driver& driver, const Databases& databases, Progress progress)
-      : site_(site), driver_(driver), databases_(databases), progress_(std::move(progress)) {}
+  Staging(Site& site, const Driver& driver, const Databases& databases, const ChainRoom& room, Progress progress)
+      : site_(site), driver_(driver), databases_(databases), room_(room), progress_(std::move(progress)) {}
 
   // After each decided or published entry, and at each tick.
   void go_on();
@@ -42,6 +43,7 @@ class Staging {
   Site& site_;
   const Driver& driver_;
   const Databases& databases_;
+  const ChainRoom& room_;
   const Progress progress_;
   std::map<base::DatabaseId, Work> work_;  // an entry stays while it is busy
 };

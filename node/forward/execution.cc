@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include "base/error_facts.h"
 #include "base/release.h"
 
 namespace node {
@@ -57,6 +58,7 @@ Error blocked_by(const Execution::Blocked& blocked) {
 bool Execution::may_pass(const Error& why) const {
   const bool full = (why.code == Code::kSql ? why.sqlite_code & 0xFF : base::code_info(why.code).sqlite) ==
                     base::code_info(Code::kFull).sqlite;
+  if (base::facts_of(why).majority_is_full) return false;
   const bool stopped = why.code == Code::kDiverged ||
                        (why.code == Code::kSql && why.sqlite_code == base::extended_code(Code::kDiverged));
   return passing(why) || ((full || stopped) && hooks_.another_can_lead());

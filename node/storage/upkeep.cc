@@ -69,15 +69,22 @@ void Upkeep::tick() {
   wished_ = wished_ || copies_.take_wish();
   record_when_possible();
   trim();
+  update_room();
   offer_snapshot();
   for (const DatabaseId db : databases_.applying().at_work()) checkpoint(db, idle);
 }
 
 void Upkeep::decided() {
   budget_.passed(databases_.ledger().at().index);
-  if (driver_.appended_bytes() - measured_bytes_ >= budget_.step()) measure_volume();
+  const bool chains_differ = databases_.ledger().chained().size() != measured_chains_;
+  if (chains_differ || driver_.appended_bytes() - measured_bytes_ >= budget_.step()) measure_volume();
   wished_ = wished_ || (!syncing_ && outgrown());
   record_when_possible();
+  update_room();
+}
+
+void Upkeep::update_room() {
+  room_.update(std::max(synced_index_, meta_.get().catalogue.at.index), meta_.get().floor.at.index);
 }
 
 // No index inside a chain can be recorded (R15). Large transactions may follow each other closely, so the moment between two of them is used.
@@ -142,14 +149,24 @@ void Upkeep::measure_volume() {
   if (measuring_) return;
   measuring_ = true;
   measured_bytes_ = driver_.appended_bytes();
-  site_.parts.maintenance->post([this] {
+  measured_chains_ = databases_.ledger().chained().size();
+  site_.parts.maintenance->post([this, wals = room_.wals_to_measure(databases_.applying().at_work())] {
+    ChainRoom::Volume volume;
     const auto free = site_.parts.env->free_bytes(site_.config.data_dir + "/log");
-    site_.post([this, free, log_bytes = log_.bytes()] {
+    for (const auto& [db, path] : wals)
+      if (const auto file = site_.parts.env->open(path, base::OpenMode::kReadOnly))
+        if (const auto size = (*file)->size()) volume.wals[db] = *size;
+    site_.post([this, free, volume = std::move(volume), log_bytes = log_.bytes()]() mutable {
       measuring_ = false;
       measure_at_ = site_.now() + kMeasureEvery;
       if (!free || site_.life.over()) return;  // the last measurement stays
       const std::uint64_t before = budget_.segment_size();
       budget_.measured(*free, log_bytes);
+      volume.bytes = std::min(*free, UINT64_MAX - log_bytes) + log_bytes;
+      volume.reserve =
+          std::min(budget_.segment_size(), site_.config.wal_size) + std::min(shared_file_.bytes(), volume.bytes / 8);
+      room_.measured(std::move(volume));
+      update_room();
       if (budget_.segment_size() == before) return;
       log_.resize_segments(budget_.segment_size());
       prepared_for_ = UINT64_MAX;

@@ -14,6 +14,7 @@
 #include "node/storage/log_budget.h"
 #include "node/storage/meta_store.h"
 #include "node/storage/shared_file.h"
+#include "node/write/chain_room.h"
 #include "wal/log.h"
 
 namespace node {
@@ -22,7 +23,7 @@ class Upkeep {
  public:
   using IndexDone = std::function<void(base::Result<base::Index>)>;
   Upkeep(Site& site, Hub& hub, Driver& driver, MetaStore& meta, Members& members, Databases& databases, Reads& reads,
-         SharedFile& shared_file, CopyServer& copies, LogBudget& budget, wal::Log& log)
+         SharedFile& shared_file, CopyServer& copies, LogBudget& budget, ChainRoom& room, wal::Log& log)
       : site_(site),
         hub_(hub),
         driver_(driver),
@@ -33,6 +34,7 @@ class Upkeep {
         shared_file_(shared_file),
         copies_(copies),
         budget_(budget),
+        room_(room),
         log_(log) {}
 
   void start();
@@ -64,6 +66,7 @@ class Upkeep {
   void round_over(const base::Status& status, base::Index index);
   void recorded(const Catalogue& catalogue);
   void measure_volume();
+  void update_room();
   void offer_snapshot();
   // The log takes more than half of its space.
   [[nodiscard]] bool outgrown() const { return log_.bytes() / 3 > budget_.volume_share() / 2; }
@@ -90,6 +93,7 @@ class Upkeep {
   SharedFile& shared_file_;
   CopyServer& copies_;
   LogBudget& budget_;
+  ChainRoom& room_;
   wal::Log& log_;
 
   // The floor.
@@ -98,6 +102,7 @@ class Upkeep {
   bool has_recorded_ = false;  // a catalogue, since the start
   base::Index shared_loaded_;  // the file from which the start read the shared state; 0: none
   bool measuring_ = false;
+  std::size_t measured_chains_ = 0;  // how many were open at the last measurement
   base::Micros measure_at_ = 0;
   std::uint64_t measured_bytes_ = 0;  // Driver::appended_bytes() at the last measurement
   raft::SnapshotOffer offer_;

@@ -8,6 +8,7 @@ namespace {
 
 // Of commit_timeout_ms. A chain that stays open for longer, such as an import, delays the others but does not make them fail.
 constexpr int kWaitShare = 5;
+constexpr int kSharesOverBudget = 4;  // the log must shrink, or parts will be refused
 
 }  // namespace
 
@@ -17,7 +18,8 @@ void ChainTurns::propose(Proposal proposal) {
     const bool begins = proposal.kind == Proposal::Kind::kPart && proposal.parts_before == 0;
     if (!begins || site_.life.over() || !databases_.ledger().chains_should_pause())
       return exchange_.propose(std::move(proposal));
-    const base::Micros wait = site_.config.commit_timeout_ms * base::kMillisecond / kWaitShare;
+    const base::Micros share = site_.config.commit_timeout_ms * base::kMillisecond / kWaitShare;
+    const base::Micros wait = room_.is_over_budget() ? kSharesOverBudget * share : share;
     chain = waiting_.emplace(proposal.origin, Waiting{site_.now() + wait, {}}).first;
   }
   chain->second.proposals.push_back(std::move(proposal));

@@ -7,6 +7,7 @@
 
 #include "node/apply/databases.h"
 #include "node/site.h"
+#include "node/write/chain_room.h"
 #include "node/write/lease_exchange.h"
 #include "node/write/proposal.h"
 
@@ -14,8 +15,8 @@ namespace node {
 
 class ChainTurns {
  public:
-  ChainTurns(Site& site, const Databases& databases, LeaseExchange& exchange)
-      : site_(site), databases_(databases), exchange_(exchange) {}
+  ChainTurns(Site& site, const Databases& databases, const ChainRoom& room, LeaseExchange& exchange)
+      : site_(site), databases_(databases), room_(room), exchange_(exchange) {}
 
   // A part or an abort. The final entry of a chain comes when its parts are answered.
   void propose(Proposal proposal);
@@ -31,6 +32,7 @@ class ChainTurns {
 
   Site& site_;
   const Databases& databases_;
+  const ChainRoom& room_;
   LeaseExchange& exchange_;
   std::map<base::Origin, Waiting> waiting_;
 };

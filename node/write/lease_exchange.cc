@@ -34,13 +34,14 @@ vfs::Outcome never_sent() {
 }  // namespace
 
 LeaseExchange::LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements,
-                             ChainPace& pace)
+                             ChainPace& pace, ChainRoom& room)
     : site_(site),
       driver_(driver),
       peers_(peers),
       databases_(databases),
       statements_(statements),
       pace_(pace),
+      room_(room),
       desk_(desk_hooks()) {}
 
 LeaseDesk::Hooks LeaseExchange::desk_hooks() {
@@ -123,7 +124,7 @@ void LeaseExchange::take_word(Member from, const LeaseWord& word) {
       reported_[from.id] = word.term;
       return serve();
     case Kind::kStaged:
-      return pace_.heard(from.id, word.db, word.last.index);
+      return word.db ? pace_.heard(from.id, word.db, word.last.index) : room_.heard(from.id, word);
     case Kind::kGiveBack:
       return desk_.give_back(word.db, from, word.lease);
     case Kind::kGrant:
@@ -319,6 +320,7 @@ void LeaseExchange::on_refusal(const Peer& from, const Frame& frame) {
 // --- the leader ------------------------------------------------------------------------------------------------------------------
 
 base::Status LeaseExchange::append(const Proposal& proposal) {
+  if (proposal.kind == Proposal::Kind::kPart) HQL_TRY(room_.admit(proposal.payload->size()));
   HQL_ASSIGN(id, databases_.append(proposal));
   const bool own = proposal.origin.incarnation == site_.self.incarnation;
   if (proposal.kind == Proposal::Kind::kTransaction && !(own && PLANTED_BUG("own_entry_not_counted")))

@@ -29,6 +29,7 @@
 #include "node/cluster/peers.h"
 #include "node/forward/statements.h"
 #include "node/write/chain_pace.h"
+#include "node/write/chain_room.h"
 #include "node/write/lag_watch.h"
 #include "node/write/lease_desk.h"
 #include "node/write/lease_frames.h"
@@ -37,8 +38,8 @@ namespace node {
 
 class LeaseExchange {
  public:
-  LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements,
-                ChainPace& pace);
+  LeaseExchange(Site& site, Driver& driver, Peers& peers, Databases& databases, Statements& statements, ChainPace& pace,
+                ChainRoom& room);
 
   // --- connections of this node ---
   // They wait for leases that this node does not have.
@@ -114,6 +115,7 @@ class LeaseExchange {
   Databases& databases_;
   Statements& statements_;
   ChainPace& pace_;
+  ChainRoom& room_;
   LeaseDesk desk_;
   LagWatch lag_;
   std::optional<Forwards::Target> leader_;  // whose leases are valid here

@@ -25,7 +25,9 @@ struct LeaseWord {
     // To a leader of Level::kClaims: as kAsk, but `lease` has ended while a transaction here still needed it.
     kClaim = 7,
     kClaimsSent = 8,  // to a leader of Level::kClaims: it need not wait for further claims of this node
-    kStaged = 9,      // to the origin of a chain, of Level::kStaging: the sender has staged its parts up to `last`
+    // To the origin of a chain, of Level::kStaging: the sender has staged its parts up to `last`.
+    // Without `db`, to the leader: the sender has room for `lease` bytes of parts after `last` (chain_room.h).
+    kStaged = 9,
   };
   Kind kind = Kind::kAsk;
   base::Term term;
