@@ -122,9 +122,9 @@ std::optional<raft::Configuration> members_of(base::Env& env, const std::string&
   return members ? std::optional(*members) : std::nullopt;
 }
 
-// A snapshot comes only from another voter, and only to a member.
+// A snapshot comes only from another member, and only to a member.
 bool has_no_source(const raft::Configuration& members, base::Member self) {
-  if (members.contains(self)) return !members.joint() && members.voters.size() == 1 && members.is_voter(self);
+  if (members.contains(self)) return members.all().size() == 1;
   return std::find(members.removed.begin(), members.removed.end(), self.id) != members.removed.end();
 }
 

@@ -62,22 +62,28 @@ void Catchup::tick() {
   if (log_waits_) return begin_log();
   if (busy() || !driver_.has_core() || site_.now() < not_before_) return;
   const base::Member leader = driver_.core().leader();
-  if (leader == site_.self) return hand_over();
   if (!leader) return;
+  if (leader == site_.self) needed_ = false;
   if (needed_) return begin_whole(leader.id);
-  for (const base::DatabaseId db : databases_.applying().at_work())
-    if (databases_.applying().stopped(db) && databases_.ledger().find(db) != nullptr)
-      return begin_repair(leader.id, db);
+  if (const auto db = first_stopped()) leader == site_.self ? repair_as_leader(*db) : begin_repair(leader.id, *db);
 }
 
-// A leader cannot mend a database from itself.
-void Catchup::hand_over() {
-  const std::vector<base::DatabaseId>& ids = databases_.applying().at_work();
-  const auto stopped = [this](base::DatabaseId db) {
-    return databases_.applying().stopped(db) && databases_.ledger().find(db) != nullptr;
-  };
-  if (site_.now() < no_hand_over_before_ || !meta_.get().others || std::none_of(ids.begin(), ids.end(), stopped))
-    return;
+std::optional<base::DatabaseId> Catchup::first_stopped() {
+  for (const base::DatabaseId db : databases_.applying().at_work())
+    if (databases_.applying().stopped(db) && databases_.ledger().find(db) != nullptr) return db;
+  return std::nullopt;
+}
+
+// Another voter can serve the database meanwhile. Without one, the learners are asked in turn.
+void Catchup::repair_as_leader(base::DatabaseId db) {
+  if (!meta_.get().others) return;
+  raft::Configuration members = driver_.core().status().configuration;
+  if (members.voters.size() == 1) {
+    std::erase_if(members.learners, [this](const raft::MemberInfo& each) { return !peers_.reachable(each.member); });
+    if (members.learners.empty()) return;
+    return begin_repair(members.learners[static_cast<std::size_t>(failures_) % members.learners.size()].member.id, db);
+  }
+  if (site_.now() < no_hand_over_before_) return;
   no_hand_over_before_ = site_.now() + kHandOverPause;
   if (driver_.core().transfer({}))
     site_.events.add("copy", "transferring leadership: a database on this node needs repair");
@@ -99,20 +105,20 @@ void Catchup::begin_whole(base::NodeId leader) {
   fetch_.begin(leader, std::nullopt, fetched);
 }
 
-void Catchup::begin_repair(base::NodeId leader, base::DatabaseId db) {
+void Catchup::begin_repair(base::NodeId source, base::DatabaseId db) {
   whole_ = false;
   site_.events.add("copy",
-                   "repairing database " + databases_.ledger().find(db)->name + " from " + site_.node_name(leader));
+                   "repairing database " + databases_.ledger().find(db)->name + " from " + site_.node_name(source));
   // A follower can be ahead of its leader in applying. An older state would undo transactions that are no longer queued here.
   const Index needed = databases_.ledger().find(db)->last.index;
-  fetch_.begin(leader, db, [this, needed](base::Result<Copied> copied) {
+  fetch_.begin(source, db, [this, needed, name = site_.node_name(source)](base::Result<Copied> copied) {
     if (!copied) return failed(copied.error());
     if (copied->databases.empty())
-      return failed(base::make_error(base::Code::kBusy, "the leader's catalogue does not have the database"));
+      return failed(base::make_error(base::Code::kBusy, "the catalogue of " + name + " does not have the database"));
     for (const CopiedDatabase& each : copied->databases)
       if (each.state.at.index < needed)
         return failed(base::make_error(base::Code::kBusy,
-                                       "the leader has not applied entry " + std::to_string(needed.value) + " yet"));
+                                       name + " has not applied entry " + std::to_string(needed.value) + " yet"));
     begin_install(std::move(*copied));
   });
 }

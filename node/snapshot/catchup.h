@@ -1,5 +1,6 @@
 // Catchup: brings this node to where the log can go on, when it cannot by the log alone: the leader's log begins later than what this node has, or
-// a database here has stopped (it was damaged, or written by somebody else). Databases are copied from the leader. Loop lane.
+// a database here has stopped (it was damaged, or written by somebody else). Databases are copied from the leader; the only voter
+// copies from a learner. Loop lane.
 //
 // A whole copy, step by step. A crash after any of them leaves a node that starts, and begins again with what it has by then:
 //   0  the pages come into spools                                                                  CopyFetch
@@ -61,9 +62,10 @@ class Catchup {
   [[nodiscard]] bool busy() const { return fetch_.reopening() || fetch_.running() || copied_; }
   void log_progress();
   void expire_spools();
-  void hand_over();
+  [[nodiscard]] std::optional<base::DatabaseId> first_stopped();
+  void repair_as_leader(base::DatabaseId db);
   void begin_whole(base::NodeId leader);
-  void begin_repair(base::NodeId leader, base::DatabaseId db);
+  void begin_repair(base::NodeId source, base::DatabaseId db);
   void failed(const base::Error& why);
   void succeeded();
   void begin_install(Copied copied);

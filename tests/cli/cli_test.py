@@ -451,8 +451,7 @@ def rebuild_needs_the_log_or_another_voter(workspace):
 
     server.execute("SELECT hql_member_demote(2)")
     server.execute("INSERT INTO t VALUES (2)")
-    refused(server)
-    server.start().execute("INSERT INTO t VALUES (3)")
+    server.execute("INSERT INTO t VALUES (3)")
     cluster.wait_equal()
     server.execute("SELECT hql_member_remove(2)")
     wait_until(lambda: other.status()["state"] == "stopped", "the removal")

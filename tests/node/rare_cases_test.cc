@@ -57,8 +57,7 @@ TEST(RareCase, RepairFromALeaderThatHasAppliedLess_WaitsForTheLeader) {
   settle(cluster);
   ASSERT_EQ(cluster.op(op), OpState::kAcked) << cluster.dump();
   ASSERT_TRUE(scene.stop_database(scene.follower)) << cluster.dump();
-  ASSERT_TRUE(scene.until([&] { return scene.has_event(scene.follower, "the leader has not applied entry"); }))
-      << cluster.dump();
+  ASSERT_TRUE(scene.until([&] { return scene.has_event(scene.follower, "has not applied entry"); })) << cluster.dump();
   ASSERT_FALSE(scene.has_operation(scene.leader, op));
   ASSERT_TRUE(scene.until([&] { return scene.has_event(scene.follower, "the database is repaired"); }))
       << cluster.dump();

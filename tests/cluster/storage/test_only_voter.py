@@ -1,0 +1,49 @@
+"""The only voter gets a damaged database back from a learner."""
+import os
+import sqlite3
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from harness import STEADY, Cluster, read_plain, scenes, wait_until  # noqa: E402
+from harness.steady_writer import ask, copies_of  # noqa: E402
+
+
+def written_while_crashed(voter):
+    voter.kill()
+    plain = sqlite3.connect(voter.file(), isolation_level=None)
+    plain.execute("DELETE FROM t")
+    plain.close()
+    voter.start(wait_ready=False)
+
+
+def rebuilt(voter):
+    voter.stop()
+    voter.run("rebuild", "hiqlite.db")
+    voter.start(wait_ready=False)
+
+
+def rotten(voter):
+    voter.stop()
+    voter.start().execute("UPDATE t SET v = v || '.'")  # the executor has a connection from here on
+    voter.rot(b"acknowledged")
+
+
+def repaired_from_a_learner(workspace):
+    cluster = Cluster(workspace, 2, STEADY + "scrub_interval_ms = 1000\n").start().wait_healthy()
+    voter, learner = cluster.servers
+    voter.run("status", "--wait", "complete")
+    voter.execute("SELECT hql_member_demote(2)")
+    voter.execute("CREATE TABLE t AS SELECT 'acknowledged' AS v")
+    for count, harm in enumerate((written_while_crashed, rebuilt, rotten), start=2):
+        cluster.wait_equal()
+        ask(voter, "SELECT hql_compact(0)")
+        harm(voter)
+        wait_until(lambda: voter.status() and any("is repaired" in text for text in copies_of(voter)), f"the repair after {harm.__name__}")
+        voter.run("status", "--wait", "healthy")
+        voter.execute("INSERT INTO t VALUES ('acknowledged')")
+        cluster.wait_equal()
+        for server in (voter, learner):
+            assert read_plain(server.file(), "SELECT count(*) FROM t WHERE v LIKE 'acknowledged%'") == [str(count)], harm.__name__
+
+
+SCENES = scenes(slow=(repaired_from_a_learner,))
