@@ -5,9 +5,12 @@ After each fault, every client must work again on the connection that it had bef
 """
 import contextlib
 import dataclasses
+import glob
+import os
 import signal
 import time
 
+import plain_readers
 from client import DOCUMENTED
 from harness import PATIENCE, wait_until
 from history import NEVER
@@ -16,10 +19,10 @@ from nodes import DELAY_S, send_signal, thread_states
 # These wait for no leader, so they can happen during another fault.
 OVERLAPPING = ("kill_attached", "kill_owner", "kill_node", "pause_attached", "pause_owner", "pause_node", "cut_node", "stall_node", "cut_one_link")
 KINDS = (*OVERLAPPING, "kill_leader", "kill_cluster", "pause_leader", "partition_leader", "slow_links", "wipe", "fall_behind",
-         "transfer_leader", "demote", "replace_member", "lose_quorum")
+         "transfer_leader", "demote", "replace_member", "lose_quorum", "interrupt_snapshot")
 USE_LINKS = ("cut_node", "stall_node", "cut_one_link", "partition_leader", "fall_behind", "lose_quorum")
 TO_WIPED, TO_RUNNING = "snapshot transfer to a wiped node", "snapshot transfer to a running node"
-EFFECTS = {"wipe": TO_WIPED, "fall_behind": TO_RUNNING}  # what must be seen at least once
+EFFECTS = {"wipe": TO_WIPED, "fall_behind": TO_RUNNING, "interrupt_snapshot": plain_readers.CHECKED}  # what must be seen at least once
 
 SHORT_S = (0.2, 0.6)
 LONG_S = ((0.2, 1), (1, 4), (1, 4), (10, 14))  # the last one is beyond commit_timeout_ms and session_timeout_ms
@@ -50,6 +53,8 @@ class Nemesis:
     def run(self, kinds, seconds):
         end = time.monotonic() + seconds
         self.nodes.all[0].ask("CREATE TABLE ballast AS SELECT 0 AS bytes", "--db", "ballast.db")
+        for statement in plain_readers.SCHEMA:
+            self.nodes.all[0].ask(statement, "--db", plain_readers.DATABASE)
         self.prove("the start")
         for kind in self.rng.sample(kinds, len(kinds)):
             self.round([kind], self.rng.uniform(*SHORT_S))
@@ -262,6 +267,32 @@ class Nemesis:
         yield
         self.nodes.wait_redundant()
         self.caught_up(node, TO_WIPED)
+
+    def interrupt_snapshot(self):
+        """A wiped node dies when its databases are in place, and resumes under plain readers."""
+        node = self.wiped_victim()
+        other = self.others(node)[0]
+        self.grow_log(self.others(node), WIPED_LOG_MIB)
+        obstacle = os.path.join(node.server.data_dir, "shared")  # the shared state is saved after the databases
+        os.mkdir(node.server.data_dir, 0o700)
+        os.symlink("missing", obstacle)
+        node.start()
+        wait_until(lambda: obstacle in node.status().get("last_error", ""), f"the installation on node {node.id} to fail")
+        node.kill_all()
+        os.remove(obstacle)
+        accounts = plain_readers.PlainReader(node.server.file(plain_readers.DATABASE), plain_readers.check_accounts, self.report)
+        readers = [accounts, *(plain_readers.PlainReader(path, plain_readers.check_structure, self.report)
+                               for path in glob.glob(node.server.file("*.db")) if path != accounts.path)]
+        node.start()
+        yield
+        self.nodes.wait_redundant()
+        euro = self.clock.now()
+        self.order(other, f"UPDATE small SET euro = {euro}", "--db", plain_readers.DATABASE)
+        self.caught_up(node, TO_WIPED)
+        node.server.run("shell", plain_readers.DATABASE, "PRAGMA wal_checkpoint", check=False)
+        accounts.await_value(euro)
+        for reader in readers:
+            reader.stop()
 
     def fall_behind(self):
         """The applications of this node keep their connections while it installs a snapshot."""
