@@ -2,6 +2,7 @@
 lost. On a small tmpfs of its own, which only root may mount: skipped with the reason where that is not permitted."""
 import json
 import os
+import sqlite3
 import sys
 import time
 
@@ -187,6 +188,25 @@ def start_while_full(workspace):
         disk.unmount()
 
 
+def start_after_a_crash_without_shm(workspace):
+    """A plain SQLite closes the database last, and removes its -shm. Then the disk fills."""
+    cluster = Cluster(workspace, 1, SMALL)
+    server = cluster.servers[0]
+    disk = SmallDisk(server.data_dir)
+    try:
+        server.start().execute("CREATE TABLE t AS SELECT 7")
+        server.kill()
+        plain = sqlite3.connect(server.file())
+        plain.execute("SELECT * FROM t").fetchall()
+        plain.close()
+        assert not os.path.exists(server.file() + "-shm")
+        disk.fill()
+        assert server.start().execute("SELECT * FROM t").stdout == "7\n"
+    finally:
+        cluster.kill()
+        disk.unmount()
+
+
 def follower_of_three(workspace):
     """The others go on without it; it says disk_full; with space it catches up without a restart, also when it was killed meanwhile."""
     cluster = Cluster(workspace, 3, SMALL)
@@ -286,4 +306,5 @@ def leader_of_three(workspace):
         disk.unmount()
 
 
-SCENES = scenes(embedded_node, large_transaction, start_while_full, slow=(idle_while_full, follower_of_three, leader_of_three))
+SCENES = scenes(embedded_node, large_transaction, start_while_full, start_after_a_crash_without_shm,
+                slow=(idle_while_full, follower_of_three, leader_of_three))
