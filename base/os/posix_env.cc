@@ -19,6 +19,7 @@
 #include "base/fault.h"
 #include "base/file_names.h"
 #include "base/os/descriptors.h"
+#include "base/os/sole_opener.h"
 #include "base/text/c_locale.h"
 
 namespace base {
@@ -28,6 +29,8 @@ constexpr std::size_t kIoChunkMax = std::size_t{1} << 30;  // one pread or pwrit
 constexpr std::uint64_t kOffsetMax = static_cast<std::uint64_t>(INT64_MAX);
 constexpr std::uint64_t kWritebackFrom = std::uint64_t{128} << 20;  // bytes written since the last sync
 constexpr std::uint64_t kWritebackStep = std::uint64_t{8} << 20;
+constexpr off_t kFreeStepsFrom = off_t{256} << 20;
+constexpr off_t kFreeStep = off_t{32} << 20;
 
 Code code_of(int error_number) {
   switch (error_number) {
@@ -201,8 +204,26 @@ class PosixEnv final : public Env {
   Status remove(const std::string& path) override {
     if (const auto fault = HQL_FAULT_POINT("env.remove")) return fault->error("remove " + path);
     // remove(3): files and empty directories.
-    if (std::remove(path.c_str()) != 0) return failed(errno, "remove", path);
-    return ok();
+    struct stat info {};
+    const bool is_large = ::lstat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && info.st_size > kFreeStepsFrom;
+    const int fd = is_large ? open_tracked(path.c_str(), O_RDWR | O_NOFOLLOW) : -1;
+    const Status removed = std::remove(path.c_str()) == 0 ? ok() : failed(errno, "remove", path);
+    if (fd >= 0) free_in_steps(fd);
+    return removed;
+  }
+
+  // To free gigabytes at once keeps a disk with online discard busy for seconds, and every sync of the log waits.
+  // So this frees a step at a time, and then rests as long as the step took. It closes `fd`.
+  void free_in_steps(int fd) {
+    struct stat info {};
+    if (::fstat(fd, &info) == 0 && info.st_nlink == 0 && is_sole_opener(fd) == true) {
+      for (off_t size = info.st_size - kFreeStep; size > 0; size -= kFreeStep) {
+        const Micros began = now();
+        if (::ftruncate(fd, size) != 0) break;
+        static_cast<void>(::poll(nullptr, 0, static_cast<int>((now() - began) / kMillisecond)));
+      }
+    }
+    close_tracked(fd);
   }
 
   Status rename(const std::string& from, const std::string& to) override {

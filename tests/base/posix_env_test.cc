@@ -3,12 +3,14 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/inotify.h>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <filesystem>
+#include <functional>
 
 #include "tests/base/temp_dir.h"
 
@@ -153,6 +155,29 @@ TEST(PosixEnv, ClocksRandomSpace_Sane) {
   EXPECT_NE(env.random(), env.random());
   const TempDir dir;
   EXPECT_GT(env.free_bytes(dir.path()).value(), 0U);
+}
+
+// Whether the removal of a sparse file of 1 GiB has changed its size. `share` runs first.
+bool removal_shrinks(const std::function<void(const std::string&)>& share) {
+  const TempDir dir;
+  const std::string path = dir / "large";
+  EXPECT_TRUE(posix_env().open(path, OpenMode::kCreate).value()->truncate(std::uint64_t{1} << 30));
+  share(path);
+  const int watch = ::inotify_init1(IN_NONBLOCK | IN_CLOEXEC);
+  EXPECT_GE(::inotify_add_watch(watch, path.c_str(), IN_MODIFY), 0);
+  EXPECT_TRUE(posix_env().remove(path));
+  inotify_event first{};
+  const bool shrank = ::read(watch, &first, sizeof first) > 0 && (first.mask & IN_MODIFY) != 0;
+  ::close(watch);
+  return shrank;
+}
+
+TEST(PosixEnv, Remove_LargeFile_IsFreedInStepsUnlessSomebodyHasIt) {
+  EXPECT_TRUE(removal_shrinks([](const std::string&) {}));
+  EXPECT_FALSE(removal_shrinks([](const std::string& path) { std::filesystem::create_hard_link(path, path + "2"); }));
+  std::unique_ptr<File> reader;
+  EXPECT_FALSE(
+      removal_shrinks([&](const std::string& path) { reader = *posix_env().open(path, OpenMode::kReadOnly); }));
 }
 
 TEST(PosixEnv, Descriptors_CloseOnExecAndAboveStdio) {
