@@ -217,6 +217,7 @@ void DatabaseImpl::let_files_go() {
   close_wal();
   keeper_.release();
   keeper_.close_descriptors();
+  close_unused_retired_files();
   count_as_closed();
 }
 

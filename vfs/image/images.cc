@@ -74,6 +74,7 @@ struct FileChecks {
   void operator()() {
     const std::shared_ptr<Table> shared = table.lock();
     if (!shared) return;
+    if (left == 0) close_unused_retired_files();
     if (left == 0 && directory_has_changed()) owed = SIZE_MAX;
     const base::MutexLock lock(shared->mutex);
     if (left == 0) {
@@ -222,6 +223,7 @@ class ImagesImpl final : public Images {
     }
     for (Database* database : databases) database->close(deadline);
     for (const RetiredImage& each : retired) each.database->close(deadline);
+    close_all_retired_files();
   }
   void for_each_open(const std::function<void(Database&)>& visit) override { params_.open_files->for_each(visit); }
 

@@ -13,6 +13,7 @@
 #include "base/text/c_locale.h"
 #include "vfs/image/lock_file.h"
 #include "vfs/image/wal_writer.h"
+#include "vfs/repair/retired_file.h"
 
 namespace vfs {
 namespace {
@@ -119,6 +120,7 @@ base::Status OwnFiles::rename_spares() {
     HQL_TRY(params_.env->rename(path_ + suffix, aside + suffix));
     base::log_warn(path_ + suffix + " was not the node's file; it is now " + aside + suffix);
   }
+  const RetiredFile retired(path_);
   for (const char* const suffix : kOwnSuffixes) HQL_TRY(params_.env->rename(spare(suffix), path_ + suffix));
   return params_.env->sync_dir(params_.dir);
 }

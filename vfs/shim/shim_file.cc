@@ -111,7 +111,11 @@ int x_lock(sqlite3_file* file, int level) noexcept {
   if (level > SQLITE_LOCK_SHARED) return SQLITE_BUSY;
   if (const int rc = take_over(file); rc != SQLITE_OK) return rc;
   sqlite3_file* const lower = below(file);
-  const int rc = of(file).file_has_moved ? SQLITE_OK : lower->pMethods->xLock(lower, level);
+  int rc = of(file).file_has_moved ? SQLITE_OK : lower->pMethods->xLock(lower, level);
+  // The node locks a file that it has removed (vfs/repair/retired_file.h). check_files() reads nothing of it.
+  int moved = 0;
+  if (rc == SQLITE_BUSY) lower->pMethods->xFileControl(lower, SQLITE_FCNTL_HAS_MOVED, &moved);
+  if (moved != 0) rc = SQLITE_OK;
   return rc != SQLITE_OK ? rc : boundary(SQLITE_IOERR_NOMEM, [file] { return check_files(of(file)); });
 }
 

@@ -9,6 +9,7 @@ import pytest
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from harness import PATIENCE, STEADY, Cluster, scenes, wait_until  # noqa: E402
+from harness.hosts import Python, Refused  # noqa: E402
 from harness.steady_writer import ask, floor_of  # noqa: E402
 
 BOTH = "SELECT ann.euro, bob.euro FROM ann, bob"
@@ -109,4 +110,39 @@ def replaced_files_keep_one_state(workspace):
         assert os.path.exists(server.file("bank.db-wal"))
 
 
-SCENES = scenes(replaced_files_keep_one_state, slow=(resumed_snapshot_keeps_the_files,))
+def first_read_of_replaced_files_fails(workspace):
+    """It would take the pages of the new -wal for those of the old file."""
+    server = Cluster(workspace, 1).start().wait_healthy().servers[0]
+    open_bank(server, "bank.db")
+    for replace in (drop_and_create, delete_shm):
+        checkpoint(server, "bank.db")
+        unread = plain(server, "bank.db", timeout=0)
+        replace(server)
+        pay(server, "bank.db", 70)
+        with pytest.raises(sqlite3.OperationalError, match="locked"):
+            unread.execute(BOTH)
+        unread.close()
+        descriptors = f"/proc/{server.process.pid}/fd/*"
+        wait_until(lambda pattern=descriptors: not any(os.path.realpath(fd).endswith("bank.db (deleted)") for fd in glob.glob(pattern)),
+                   "the node to close the old file")
+
+
+def first_read_through_the_extension_is_not_locked_out(workspace):
+    server = Cluster(workspace, 1).start().wait_healthy().servers[0]
+    open_bank(server, "bank.db")
+    host = Python(workspace.path, errors=os.path.join(workspace.path, "host.err"))
+    try:
+        host.ask("SELECT hql_start(?)", server.config)
+        host.open("repaired", "file:bank.db?vfs=hiqlite")
+        delete_shm(server)
+        assert host.ask(BOTH, on="repaired") == [[100, 100]]
+        host.open("dropped", "file:bank.db?vfs=hiqlite")
+        drop_and_create(server)
+        with pytest.raises(Refused, match="HQL_DROPPED"):
+            host.ask(BOTH, on="dropped")
+    finally:
+        host.kill()
+
+
+SCENES = scenes(replaced_files_keep_one_state, first_read_of_replaced_files_fails, first_read_through_the_extension_is_not_locked_out,
+                slow=(resumed_snapshot_keeps_the_files,))
