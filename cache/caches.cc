@@ -183,6 +183,7 @@ base::Status Caches::store(const Position& at, const std::string& name, const st
 void Caches::link(Cache& cache, const SharedEntry& entry) {
   cache.by_age.emplace(entry->number, entry);
   if (entry->expires != 0) due_.emplace(Due{entry->expires, entry->number}, entry);
+  if (entry->expires != 0 && !is_answers(entry->cache)) ++ttl_count_;
   const std::uint64_t size = bytes_of(*entry);
   if (!is_answers(entry->cache)) bytes_ += size;
   cache.bytes += size;
@@ -192,6 +193,7 @@ void Caches::link(Cache& cache, const SharedEntry& entry) {
 void Caches::unlink(Cache& cache, const SharedEntry& entry) {
   cache.by_age.erase(entry->number);
   if (entry->expires != 0) due_.erase({entry->expires, entry->number});
+  if (entry->expires != 0 && !is_answers(entry->cache)) --ttl_count_;
   const std::uint64_t size = bytes_of(*entry);
   if (!is_answers(entry->cache)) bytes_ -= size;
   cache.bytes -= size;

@@ -63,6 +63,8 @@ class Caches {
   void advance(Micros time);
   // When the next entry expires. Nothing: no entry has a time to live.
   [[nodiscard]] std::optional<Micros> next_due() const;
+  // Whether a user's entry has a time to live. Answers do not count: they only must not go early.
+  [[nodiscard]] bool has_ttl() const { return ttl_count_ != 0; }
 
   // For the file of the state: everything that is not in the table.
   void save(base::Writer& out) const;
@@ -97,6 +99,7 @@ class Caches {
   Limits limits_;
   std::uint64_t bytes_ = 0;
   std::map<Due, SharedEntry> due_;
+  std::size_t ttl_count_ = 0;  // of due_, without answers
   Removals removals_;
   mutable base::Mutex names_mutex_;  // other threads look names up; only the loop lane adds and removes names
   std::map<std::string, std::shared_ptr<Cache>> caches_;  // shared with readers, which count hits

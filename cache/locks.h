@@ -73,6 +73,10 @@ class Locks {
   [[nodiscard]] const std::map<Session, Life>& sessions() const { return sessions_; }
   void advance(Micros time);
   [[nodiscard]] std::optional<Micros> next_due(const Renewed& renewed = {}) const;
+  // When the next time to live of a lock ends. Sessions do not count.
+  [[nodiscard]] std::optional<Micros> next_ttl_end() const {
+    return due_.empty() ? std::nullopt : std::optional(due_.begin()->first);
+  }
   // There is a new leader. While there was none, nobody could
   // renew; so everything lasts at least `grace` longer from now on.
   void extend(Micros time, Micros grace);

@@ -63,6 +63,13 @@ std::optional<Micros> State::next_due(const Renewed& renewed) const {
   return entry ? entry : lock;
 }
 
+std::optional<Micros> State::next_ttl_end() const {
+  const auto entry = caches_.has_ttl() ? caches_.next_due() : std::nullopt;
+  const auto lock = locks_.next_ttl_end();
+  if (entry && lock) return std::min(*entry, *lock);
+  return entry ? entry : lock;
+}
+
 void State::save(base::Writer& out) const {
   out.u64(numbers_);
   out.u64(index_.value);

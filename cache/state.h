@@ -49,6 +49,8 @@ class State {
 
   // When the next thing expires. If there is nothing else to write then, the leader writes an empty batch.
   [[nodiscard]] std::optional<Micros> next_due(const Renewed& renewed = {}) const;
+  // No time to live of a user's entry or lock ends earlier. Nothing: there is none.
+  [[nodiscard]] std::optional<Micros> next_ttl_end() const;
   std::vector<Granted> take_granted() { return locks_.take_granted(); }
   std::vector<SharedMessage> take_messages() { return topics_.take_messages(); }
 

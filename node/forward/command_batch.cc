@@ -126,10 +126,18 @@ void CommandBatch::propose_limits() {
   driver_.pump();
 }
 
-// Time passes by entries: when something is due and nobody writes, the leader writes an empty batch.
+bool CommandBatch::needs_time_entry() {
+  const raft::Core& core = driver_.core();
+  const auto state = databases_.shared();
+  if (const auto due = state->next_due(renewals_.due()); due && *due <= core.clock()) return true;
+  const auto end = state->next_ttl_end();
+  if (!end || PLANTED_BUG("ttl_starts_again")) return false;
+  return core.clock() - core.last_time() >= std::max(kQuietTime, (*end - core.last_time()) / kQuietOneIn);
+}
+
+// Time passes by entries: when nobody writes, the leader writes an empty batch.
 void CommandBatch::propose_due() {
-  const auto due = databases_.shared()->next_due(renewals_.due());
-  if (!due || *due > driver_.core().clock() || databases_.ledger().at().index < due_proposed_at_) return;
+  if (!needs_time_entry() || databases_.ledger().at().index < due_proposed_at_) return;
   if (PLANTED_BUG("ends_by_own_clock"))
     return databases_.shared()->advance(databases_.ledger().at().index, driver_.core().clock());
   const auto id = driver_.propose(base::share(cache::encode(std::vector<cache::Request>())));

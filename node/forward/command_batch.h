@@ -24,6 +24,10 @@ class CommandBatch {
   static constexpr base::Micros kDistance = base::kMillisecond;
   // A leader without a quorum would add entries of unknown outcome for as long as it leads.
   static constexpr std::size_t kInFlightMax = 32;
+  // The next leader's clock begins at the last entry (R17). So while a TTL runs, the log is quiet for at most this
+  // time, or for this part of the TTL if that is longer.
+  static constexpr base::Micros kQuietTime = base::kSecond;
+  static constexpr base::Micros kQuietOneIn = 1000;
 
   CommandBatch(Site& site, Driver& driver, Databases& databases)
       : site_(site), driver_(driver), databases_(databases), renewals_(site, driver, databases) {}
@@ -57,6 +61,7 @@ class CommandBatch {
   void schedule();
   void propose();
   void propose_limits();
+  [[nodiscard]] bool needs_time_entry();
   void propose_due();
   void refuse_late();
 

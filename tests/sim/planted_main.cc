@@ -79,6 +79,7 @@ const PlantedBug kBugs[] = {
     {"fence_ignored", "a transaction commits although its lock was lost (R19)", {}},
     {"sent_again_in_next_term", "a request goes to the next leader before it is known to be absent (R7)", {}},
     {"ends_by_own_clock", "the leader ends what is due without an entry of the log (R17)", {}},
+    {"ttl_starts_again", "a new leader of a quiet cluster starts the TTLs again (R17)", {}, "outlives its TTL"},
     {"second_in_line", "a lock passes to the second in its queue", {}},
     {"token_given_twice", "a lock passes on with the same token", {}},
     {"late_put", "a put that fills a miss brings an old value back", {}},

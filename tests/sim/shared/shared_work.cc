@@ -30,6 +30,32 @@ std::string check_all(const Histories& histories, std::uint64_t& undecided) {
 
 }  // namespace
 
+std::string check_ttl(Cluster& cluster, Micros ttl, const std::function<void()>& meanwhile) {
+  constexpr Micros kDelayEachTerm = 2 * kSecond;
+  if (!cluster.form()) return "liveness: no leader for a TTL";
+  node::Node& first = *cluster.node(cluster.leader());
+  const Micros begun = cluster.scheduler().now();
+  const base::Term term = first.raft_status().term;
+  const cache::Owner owner{{base::Incarnation{1}, cache::Session::kOfProcess}, 1};
+  const auto ignore = [](const auto&) {};
+  first.apply(cache::Put{"codes", "code", std::int64_t{1}, ttl, {}}, first.now() + ttl, ignore);
+  first.apply(cache::Lock{"code", owner, ttl, 100 * ttl}, first.now() + ttl, ignore);
+  const auto living = [&cluster](int count) {
+    if (!cluster.leader()) return false;
+    const auto state = cluster.node(cluster.leader())->shared();
+    return (state->table().find({"codes", "code"}) ? 1 : 0) + (state->locks().holder("code") ? 1 : 0) == count;
+  };
+  if (!cluster.run_until([&] { return living(2); }, ttl)) return "liveness: a TTL does not begin";
+  meanwhile();
+  cluster.run_until([&] { return living(1) || living(0); }, 3 * ttl);
+  if (cluster.scheduler().now() - begun < at_least(ttl)) return "an entry or a lock ends before its TTL";
+  if (!cluster.run_until([&] { return living(0); }, ttl)) return "an entry or a lock outlives its TTL";
+  const Micros late = cluster.scheduler().now() - begun - (2 * ttl - at_least(ttl));
+  const auto terms = static_cast<Micros>(cluster.node(cluster.leader())->raft_status().term.value - term.value);
+  if (late <= kSecond + terms * kDelayEachTerm) return "";
+  return "an entry or a lock outlives its TTL by " + std::to_string(late / kMillisecond) + " ms";
+}
+
 SharedWork::SharedWork(Cluster& cluster)
     : cluster_(cluster), watch_(cluster, record_), random_(cluster.scheduler().stream(kClockStream)) {
   for (const NodeId id : cluster_.ids()) {
@@ -72,8 +98,9 @@ void SharedWork::set_clocks_wrong() {
 
 std::string SharedWork::check() {
   using Step = std::string (SharedWork::*)();
-  for (const Step step : {&SharedWork::check_kept_locks, &SharedWork::work_in_peace, &SharedWork::check_ends,
-                          &SharedWork::read_everything, &SharedWork::check_listeners}) {
+  for (const Step step :
+       {&SharedWork::check_kept_locks, &SharedWork::work_in_peace, &SharedWork::check_ends,
+        &SharedWork::check_ttl_across_transfer, &SharedWork::read_everything, &SharedWork::check_listeners}) {
     if (const std::string wrong = (this->*step)(); !wrong.empty()) return wrong;
     if (!cluster_.invariants().breach().empty()) return "";
   }
@@ -117,6 +144,14 @@ std::string SharedWork::check_ends() {
   };
   if (cluster_.run_until(all_ended, kEndsWithin)) return "";
   return "liveness: a lock, a session or an entry of a cache lives on after its time";
+}
+
+std::string SharedWork::check_ttl_across_transfer() {
+  return check_ttl(cluster_, 7 * kSecond, [this] {
+    cluster_.run_for(5 * kSecond);
+    if (node::Node* const leader = cluster_.leader() ? cluster_.node(cluster_.leader()) : nullptr)
+      leader->transfer_leader({}, leader->now() + kSecond, [](const auto&) {});
+  });
 }
 
 std::string SharedWork::read_everything() {

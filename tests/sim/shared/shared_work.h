@@ -2,6 +2,7 @@
 // (docs/internals/test-suites.md, "The simulator"). It also sets clocks wrong. World lane.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -13,6 +14,10 @@
 #include "tests/sim/shared/shared_watch.h"
 
 namespace sim {
+
+// Puts an entry and takes a lock, both with this TTL, in a healthy cluster in which nobody else writes. `meanwhile` changes the leader.
+// Neither may end early. Each new leader may delay them by a second and its election (R17). "" or what is wrong.
+std::string check_ttl(Cluster& cluster, base::Micros ttl, const std::function<void()>& meanwhile);
 
 class SharedWork {
  public:
@@ -33,6 +38,7 @@ class SharedWork {
   std::string check_kept_locks();
   // Nothing lives on: whatever has a time to live ends, also when nobody writes.
   std::string check_ends();
+  std::string check_ttl_across_transfer();
   // The last values, as every node sees them behind a barrier.
   std::string read_everything();
   std::string check_listeners();

@@ -1,0 +1,92 @@
+// TTLs in a quiet cluster whose leader changes (R17). Whole nodes over the simulated seams.
+#include <gtest/gtest.h>
+
+#include "cache/answers.h"
+#include "tests/node/whole_nodes.h"
+#include "tests/sim/shared/shared_work.h"
+#include "tests/sim/shared/singleton_work.h"
+
+namespace node_test {
+namespace {
+
+class Ttl : public ::testing::Test {
+ protected:
+  static constexpr base::Micros kTtl = 30 * kSecond;
+
+  void SetUp() override { make_healthy(cluster_); }
+  void TearDown() override { EXPECT_EQ(cluster_.invariants().breach(), ""); }
+  node::Node& leader() { return *cluster_.node(cluster_.leader()); }
+  void transfer() {
+    const NodeId old = cluster_.leader();
+    leader().transfer_leader({}, leader().now() + kSecond, [](const auto&) {});
+    ASSERT_TRUE(cluster_.run_until([&] { return cluster_.leader() && cluster_.leader() != old; }, kSecond));
+  }
+  std::string check_after_silence(const std::function<void()>& change) {
+    return sim::check_ttl(cluster_, kTtl, [&] {
+      cluster_.run_for(kTtl / 2);
+      change();
+    });
+  }
+  // How many entries the log gets in ten seconds after the command.
+  std::uint64_t entries_after(cache::Command command) {
+    leader().apply(std::move(command), leader().now() + kSecond, [](const auto& done) { EXPECT_TRUE(done); });
+    cluster_.run_for(kSecond / 2);
+    const std::uint64_t before = leader().raft_status().last.index.value;
+    cluster_.run_for(10 * kSecond);
+    return leader().raft_status().last.index.value - before;
+  }
+  static cache::Put put(const std::string& cache, base::Micros ttl) { return {cache, "key", std::int64_t{1}, ttl, {}}; }
+
+  Cluster cluster_{sim::with_default_timers({.seed = 1})};
+};
+
+TEST_F(Ttl, Transfer_GoesOn) {
+  EXPECT_EQ(check_after_silence([&] { transfer(); }), "");
+}
+
+TEST_F(Ttl, KilledLeader_GoesOn) {
+  EXPECT_EQ(check_after_silence([&] { cluster_.stop(cluster_.leader(), Cluster::Stop::kKill); }), "");
+}
+
+TEST_F(Ttl, RollingRestart_GoesOn) {
+  const auto restart_each = [&] {
+    for (const NodeId id : cluster_.ids()) {
+      EXPECT_TRUE(cluster_.stop_cleanly(id));
+      make_healthy(cluster_);
+    }
+  };
+  EXPECT_EQ(check_after_silence(restart_each), "");
+}
+
+TEST_F(Ttl, PowerCutOfAll_KeepsTheTimeBefore) {
+  const auto cut_all = [&] {
+    for (const NodeId id : cluster_.ids()) cluster_.stop(id, Cluster::Stop::kPowerCut);
+    make_healthy(cluster_);
+  };
+  EXPECT_EQ(check_after_silence(cut_all), "");
+}
+
+TEST_F(Ttl, NewLeader_GivesASessionItsWholeTimeout) {
+  sim::SingletonWork launchers(cluster_, 6 * kSecond);
+  launchers.start_all();
+  entries_after(put("c", 10 * kTtl));
+  ASSERT_EQ(launchers.grants(), 1u);
+  launchers.pause_holder(60 * kSecond);
+  cluster_.run_for(3 * kSecond);
+  transfer();
+  cluster_.run_for(5 * kSecond);
+  EXPECT_EQ(launchers.grants(), 1u);
+  cluster_.run_for(2 * kSecond);
+  EXPECT_EQ(launchers.grants(), 2u);
+}
+
+TEST_F(Ttl, QuietCluster_WritesOnlyForAUsersTtl) {
+  EXPECT_EQ(entries_after(put("c", 0)), 0u);
+  EXPECT_EQ(entries_after(put(cache::kAnswers, 3600 * kSecond)), 0u);
+  EXPECT_EQ(entries_after(put("c", 3600 * kSecond)), 2u);
+  EXPECT_EQ(entries_after(put("c", kTtl)), 10u);
+  EXPECT_EQ(entries_after(cache::Remove{"c", "key"}), 0u);
+}
+
+}  // namespace
+}  // namespace node_test
