@@ -139,6 +139,7 @@ Driver::Hooks NodeImpl::driver_hooks() {
   hooks.read = [this](const raft::ReadResult& result) { rooms_->reads.on_result(result); };
   hooks.appended = [this](const std::vector<base::Entry>& entries) {
     if (!entries.empty()) rooms_->lease_holders.appended(entries.back().id.index);
+    if (!entries.empty()) rooms_->databases.arrived(entries.back());
     note_requesters(entries);
   };
   hooks.status_changed = [this] { role_changed(); };

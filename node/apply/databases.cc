@@ -110,11 +110,20 @@ void Databases::restore(RecoveredNode& recovered) {
   update_withheld();
 }
 
+void Databases::arrived(const base::Entry& last) {
+  while (!arrivals_.empty() && arrivals_.back().last.index >= last.id.index) arrivals_.pop_back();  // truncated
+  arrivals_.push_back({last.id, last.time - site_.now()});
+}
+
 Decision Databases::decide(const base::Entry& entry) {
   Decision decision = ledger_.decide(entry);
-  // The entry's time is as old as its commit was slow. Only the leader knows the present time.
+  // The entry's time is as old as its commit was slow. The leader knows the present time, and a follower when the entry came.
+  while (!arrivals_.empty() && arrivals_.front().last < entry.id) arrivals_.pop_front();
+  const bool has_arrival = !arrivals_.empty() && arrivals_.front().last.term == entry.id.term;
   const bool leads = driver_.has_core() && driver_.core().leader() == site_.self;
-  replicated_ahead_ = (leads ? driver_.advance_clock() : ledger_.shared()->replicated_time()) - site_.now();
+  replicated_ahead_ = leads         ? driver_.advance_clock() - site_.now()
+                      : has_arrival ? arrivals_.front().ahead
+                                    : entry.time - site_.now();
   commit_index_.store(entry.id.index.value, std::memory_order_release);
   switch (decision.effect) {
     case Effect::kCreate: {

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <atomic>
+#include <deque>
 #include <map>
 #include <optional>
 #include <string>
@@ -117,6 +118,8 @@ class Databases {
   [[nodiscard]] bool is_held(const std::string& name) const;
   base::Status add_hold(pages::Tx& tx) const;
   [[nodiscard]] base::Index committed() const { return base::Index{commit_index_.load(std::memory_order_acquire)}; }
+  // The log got entries up to this one.
+  void arrived(const base::Entry& last);
   // Since the start of this node: write transactions of the cluster that took effect, and commands of the shared state.
   [[nodiscard]] std::uint64_t transactions() const { return transactions_.load(std::memory_order_relaxed); }
   [[nodiscard]] std::uint64_t commands() const { return commands_.load(std::memory_order_relaxed); }
@@ -124,13 +127,17 @@ class Databases {
   [[nodiscard]] base::Index applied() const { return base::Index{applied_index_.load(std::memory_order_acquire)}; }
   // Of now. Who keeps it asks again when it has retired.
   [[nodiscard]] std::shared_ptr<cache::State> shared_for_readers() const;
-  // The clock of the leader. On a follower: the time of the last entry, and what has passed here since.
+  // The clock of the leader. On a follower: the time of the last entry, and what has passed here since it came.
   [[nodiscard]] base::Micros replicated_now() const { return site_.now() + replicated_ahead_.load(); }
   // Known to be committed when the node started.
   [[nodiscard]] base::Index known_at_start() const { return known_at_start_; }
   [[nodiscard]] bool recovered() const { return applied() >= known_at_start_; }
 
  private:
+  struct Arrival {
+    base::LogId last;
+    base::Micros ahead = 0;  // its time, minus this node's clock then
+  };
   [[nodiscard]] base::Index shown(const std::string& name, base::Index limit) const;
   // Lets readers of the shared state see what the rows have, and no more.
   void update_withheld();
@@ -144,6 +151,7 @@ class Databases {
   Origins origins_;
   ApplyQueue applying_;
   base::Term active_term_;
+  std::deque<Arrival> arrivals_;                     // of undecided entries, the oldest first
   std::map<std::string, base::Term> creating_;       // proposed by this leader in that term
   std::map<base::DatabaseId, base::Term> dropping_;  // likewise
   base::Index known_at_start_;                       // constant after restore()

@@ -3,6 +3,7 @@
 
 #include "cache/answers.h"
 #include "tests/node/whole_nodes.h"
+#include "tests/sim/brief/brief_faults.h"
 #include "tests/sim/shared/shared_work.h"
 #include "tests/sim/shared/singleton_work.h"
 
@@ -78,6 +79,18 @@ TEST_F(Ttl, NewLeader_GivesASessionItsWholeTimeout) {
   EXPECT_EQ(launchers.grants(), 1u);
   cluster_.run_for(2 * kSecond);
   EXPECT_EQ(launchers.grants(), 2u);
+}
+
+// Backups date entries by this clock (server/backup/log/clock_marks.h).
+TEST_F(Ttl, SlowCommit_DoesNotSetBackTheClockOfAFollower) {
+  for (const NodeId id : cluster_.ids()) sim::delay_syncs(cluster_, id, 2 * kSecond, 2 * kSecond);
+  bool is_done = false;
+  leader().apply(put("c", 0), leader().now() + 10 * kSecond, [&](const auto&) { is_done = true; });
+  const base::Micros begun = cluster_.scheduler().now();
+  ASSERT_TRUE(cluster_.run_until([&] { return is_done && cluster_.level(); }, 10 * kSecond));
+  ASSERT_GT(cluster_.scheduler().now() - begun, kSecond);
+  for (const NodeId id : cluster_.ids())
+    EXPECT_LT(std::abs(leader().replicated_now() - cluster_.node(id)->replicated_now()), kSecond / 10);
 }
 
 TEST_F(Ttl, QuietCluster_WritesOnlyForAUsersTtl) {
