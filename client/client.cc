@@ -102,6 +102,7 @@ base::Result<SharedConnection> Session::connect(Client& client, base::Micros dea
 
 void Session::disconnect() {
   connection_ = nullptr;
+  late_poll_.reset();
   lost_.merge(std::exchange(held_, {}));
 }
 

@@ -83,8 +83,15 @@ class Session {
   std::set<std::string>& held() { return held_; }
   // What was held when a connection ended.
   std::set<std::string>& lost();
+  // A poll on the connection whose caller has returned without its reply. The next poll takes it over.
+  struct LatePoll {
+    std::uint64_t id = 0;
+    base::Micros silent_at = 0;
+  };
+  std::optional<LatePoll>& late_poll() { return late_poll_; }
 
  private:
+  std::optional<LatePoll> late_poll_;
   SharedConnection connection_;
   std::set<std::string> held_;
   std::set<std::string> lost_;

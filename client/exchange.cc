@@ -17,6 +17,7 @@ constexpr Micros kPause = 20 * base::kMillisecond;  // an owner that ends may st
 constexpr Micros kPauseBetweenDials = 100 * base::kMillisecond;
 constexpr Micros kNotableDelay = 250 * base::kMillisecond;  // until then the node gets the timeout as it was given
 constexpr Micros kAttemptMin = 250 * base::kMillisecond;    // with less, a write would end with an unknown outcome
+constexpr Micros kPollGrace = base::kSecond;                // then a poll returns, although its node may only be paused
 
 }  // namespace
 
@@ -66,6 +67,11 @@ void Exchange::send(Micros until) {
   auto connected = session_.connect(client_, deadline_);
   if (!connected) return not_sent(connected.error());
   connection_ = std::move(*connected);
+  if (call_.op == rpc::Op::kPoll) {
+    // Without a wait, the caller asks what the node has now. Only the node can tell.
+    empty_at_ = call_.wait_ms > 0 ? deadline_ + kPollGrace : INT64_MAX;
+    if (const auto late = std::exchange(session_.late_poll(), std::nullopt)) return take_over(*late);
+  }
   const Micros attempt_end = std::max(deadline_, now() + kAttemptMin);
   const rpc::Effect effect = rpc::operation(call_.op).effect;
   const bool reads = effect == rpc::Effect::kReads || effect == rpc::Effect::kReadsCaches;
@@ -91,9 +97,33 @@ void Exchange::not_sent(base::Error error) {
   unanswered || error.code == Code::kNotStarted || error.code == Code::kStopped ? fail_over(error) : give_up(error);
 }
 
+// A node that stays silent fails a poll as late as it fails any other call.
+void Exchange::take_over(Session::LatePoll poll) {
+  taken_ = poll;
+  id_ = poll.id;
+  state_ = State::kSent;
+  if (call_.wait_ms > 0) empty_at_ = deadline_;
+  if (now() < poll.silent_at) return;
+  silent_at_ = now() + kPollGrace;
+  empty_at_ = INT64_MAX;
+}
+
 void Exchange::receive(Micros until) {
-  auto received = connection_->receive(id_, call_.op, std::min(until, silent_at_));
+  auto received = connection_->receive(id_, call_.op, std::min({until, silent_at_, empty_at_}));
+  if (!received && now() >= empty_at_ && connection_->is_open()) {
+    session_.late_poll() = taken_.value_or(Session::LatePoll{id_, silent_at_});
+    return finish(base::Bytes());
+  }
   if (!received && now() < silent_at_) return;
+  if (received && std::exchange(taken_, std::nullopt) && connection_->is_open() &&
+      (!*received || (*received)->empty())) {
+    if (deadline_ == 0) return finish(base::Bytes());  // interrupted
+    deadline_ = std::max(deadline_, now());
+    silent_at_ = deadline_ + client_.traits().grace;
+    connection_ = nullptr;
+    state_ = State::kUnsent;
+    return;
+  }
   Reply reply = received ? std::move(*received) : connection_->time_out(id_, call_.op);
   if (client_.traits().transport != Transport::kInProcess) reply = adapt_reply(*connection_, call_, std::move(reply));
   if (reply) return finish(std::move(reply));

@@ -37,6 +37,7 @@ class Exchange {
 
  private:
   void send(base::Micros until);
+  void take_over(Session::LatePoll poll);
   void receive(base::Micros until);
   void not_sent(base::Error error);
   void failed(const base::Error& error);
@@ -56,7 +57,9 @@ class Exchange {
   rpc::Call call_;
   const base::Micros began_ = base::now();
   base::Micros deadline_;
-  const base::Micros silent_at_;
+  base::Micros silent_at_;
+  base::Micros empty_at_ = INT64_MAX;       // a poll without a reply returns no message then
+  std::optional<Session::LatePoll> taken_;  // it waits for the reply to that poll
   State state_ = State::kUnsent;
   bool is_submitted_ = false;
   SharedConnection connection_;  // of the present attempt
