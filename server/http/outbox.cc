@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/clients/slow_client.h"
 
 namespace http {
 namespace {
@@ -99,6 +100,7 @@ void Outbox::wake() noexcept {
 
 bool Outbox::wait_for_room() {
   CHECK(!lane_->is_current());
+  if (!has_room()) base::SlowClientWatch::report();
   const base::MutexLock lock(mutex_);
   while (!gone_ && unsent_ > unsent_max_) changed_.wait(mutex_);
   return !gone_;

@@ -90,7 +90,8 @@ int SqlConnection::veto_commit(void* self) noexcept {
 template <class Work>
 auto SqlConnection::watched(const char* sql, const Work& work) -> decltype(work()) {
   if (given_up_) return out_of_time();
-  SqlWatch::Watched statement(site_.watch, {db(), sql, database_, user_, client_, sandbox_.deadline(), has_written_});
+  SqlWatch::Watched statement(site_.watch, {db(), sql, database_, user_, client_, sandbox_.deadline(), has_written_,
+                                            nullptr, has_full_access_});
   watched_ = &statement;
   given_up_ = true;  // it stays so after an exception
   auto result = work();
@@ -104,6 +105,7 @@ auto SqlConnection::watched(const char* sql, const Work& work) -> decltype(work(
 
 void SqlConnection::begin_turn(const Context& context, const base::Waiter& client, base::Micros limit) {
   user_ = context.user;
+  has_full_access_ = context.sharer == nullptr;
   sandbox_.set_sees(context.sees);
   has_written_ = has_written_ && sqlite3_get_autocommit(db()) == 0;
   client_ = &client;

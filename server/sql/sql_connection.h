@@ -93,6 +93,7 @@ class SqlConnection {
   SqlWatch::Watched* watched_ = nullptr;  // the statement that runs
   bool ends_with_commit_ = false;  // if it has one. A SELECT goes on after that of a function, such as optimize()
   bool has_written_ = false;       // in the open transaction
+  bool has_full_access_ = false;
   bool has_traces_ = false;
   bool asks_journal_mode_ = false;  // the last compiled statement; SQLite counts that as a write
   bool given_up_ = false;           // it had a runaway, and runs nothing more

@@ -18,6 +18,7 @@ namespace sql {
 namespace {
 
 constexpr std::size_t kReadThreadsMax = 32;
+constexpr std::size_t kSlowReadsMax = 96;                   // each holds a thread, a snapshot and 1 MiB of its answer
 constexpr std::size_t kScannedMax = std::size_t{64} << 10;  // bytes of SQL: a loop reads them
 
 // Nothing: the leader gets it at once. A write that passes only takes longer: the read-only connection finds it out.
@@ -80,7 +81,7 @@ SqlRouter::SqlRouter(node::Node& node, base::Lane& loop, exec::Scratch& scratch)
       loop_(loop),
       scratch_(scratch),
       watch_(node),
-      threads_({"hql-read", kReadThreadsMax, false, make_session<SqlConnections>}, node, watch_) {}
+      threads_({"hql-read", kReadThreadsMax, false, make_session<SqlConnections>, kSlowReadsMax}, node, watch_) {}
 
 bool SqlRouter::run(Sharer user, Work work) {
   auto on_session = [work = std::move(work)](SqlSession& session, const std::string&) {

@@ -4,9 +4,11 @@
 #include <algorithm>
 #include <array>
 #include <exception>
+#include <optional>
 #include <utility>
 
 #include "base/clients/share.h"
+#include "base/clients/slow_client.h"
 #include "base/log.h"
 #include "base/text/hex.h"
 #include "net/crypto.h"
@@ -40,6 +42,27 @@ base::Result<SqlThreads::Place*> SqlThreads::find(const std::string& baton) {
                               " s, or the node was restarted; what it had not committed was rolled back, run it again");
 }
 
+std::size_t SqlThreads::threads_max() const {
+  const auto slow = std::count_if(places_.begin(), places_.end(), [](const auto& place) { return place->is_slow; });
+  return kind_.threads_max + std::min(static_cast<std::size_t>(slow), kind_.slow_max);
+}
+
+bool SqlThreads::all_busy() const {
+  if (places_.size() < kind_.threads_max) return false;
+  const auto busy =
+      std::count_if(places_.begin(), places_.end(), [](const auto& place) { return place->requests > 0; });
+  return static_cast<std::size_t>(busy) >= threads_max();
+}
+
+void SqlThreads::note_slow(Place& place) {
+  const base::MutexLock lock(mutex_);
+  place.is_slow = true;
+  auto next = waiting_.begin();
+  while (next != waiting_.end() && has_its_share(next->user)) ++next;
+  if (stopping_ || next == waiting_.end()) return;
+  if (Place* const free = free_place(next->user); free != nullptr) serve_waiting(*free);
+}
+
 bool SqlThreads::has_its_share(Sharer user) const {
   if (user == nullptr) return false;
   std::size_t held = 0;
@@ -48,7 +71,7 @@ bool SqlThreads::has_its_share(Sharer user) const {
     if (place->is_held_by(user)) ++held;
     if (place->is_held_by(user) || place->requests > 0 || place->in_transaction) ++used;
   }
-  return base::has_share(held, used, kind_.threads_max);
+  return base::has_share(held, used, threads_max());
 }
 
 bool SqlThreads::has_share_of_queue(Sharer user) const {
@@ -59,6 +82,7 @@ bool SqlThreads::has_share_of_queue(Sharer user) const {
 
 // The one that was used last: its connection is open. Else a new one; else one that only stands idle.
 SqlThreads::Place* SqlThreads::free_place(Sharer user) {
+  if (all_busy()) return nullptr;
   const bool only_its_own = has_its_share(user);
   Place* free = nullptr;
   Place* idle = nullptr;
@@ -69,7 +93,7 @@ SqlThreads::Place* SqlThreads::free_place(Sharer user) {
       idle = place.get();
   }
   if (free != nullptr) return free;
-  if (only_its_own || places_.size() >= kind_.threads_max) return idle;
+  if (only_its_own || places_.size() >= threads_max()) return idle;
   auto place = std::make_unique<Place>();
   place->session = kind_.make_session({node_, watch_, stopping_});
   place->number = places_.size() + 1;
@@ -127,6 +151,8 @@ void SqlThreads::serve(Place& place, const Work& work, const std::string& baton,
   base::Task answer;
   guarded([&] {
     if (begins == Begins::kYes) place.session->begin_client();
+    std::optional<base::SlowClientWatch> watch;
+    if (kind_.slow_max > 0) watch.emplace([this, &place] { note_slow(place); });
     answer = work(*place.session, baton);
   });
   ended(place);
@@ -138,6 +164,7 @@ void SqlThreads::ended(Place& place) {
   const bool in_transaction = place.session->in_transaction();
   const base::MutexLock lock(mutex_);
   --place.requests;
+  place.is_slow = false;
   one_ended_.notify_all();
   if (!is_open) place.secret.clear();
   place.in_transaction = in_transaction;
@@ -151,7 +178,7 @@ void SqlThreads::ended(Place& place) {
 void SqlThreads::serve_waiting(Place& place) {
   auto next = waiting_.begin();
   while (next != waiting_.end() && !place.is_held_by(next->user) && has_its_share(next->user)) ++next;
-  if (stopping_ || next == waiting_.end()) return;
+  if (stopping_ || next == waiting_.end() || all_busy()) return;
   Work work = std::move(next->work);
   place.user = next->user;
   waiting_.erase(next);

@@ -39,6 +39,7 @@ class SqlThreads {
     std::size_t threads_max;  // each takes some megabytes at most, with its connections
     bool has_batons;
     std::unique_ptr<SqlSession> (*make_session)(SqlSite);
+    std::size_t slow_max = 0;  // further threads, in place of those whose clients read slowly
   };
   // Runs on the thread of the session. `baton` is for the next request. What it returns, if anything, is called when the session may have that:
   // it sends the answer.
@@ -71,6 +72,7 @@ class SqlThreads {
     std::size_t requests = 0;     // that have not ended
     bool in_transaction = false;  // after the last request
     base::Micros idle_since = 0;
+    bool is_slow = false;  // the running request has waited for its client
     bool watched = false;  // a timer is set
     [[nodiscard]] bool is_held_by(Sharer who) const { return user == who && (requests > 0 || !secret.empty()); }
   };
@@ -80,6 +82,9 @@ class SqlThreads {
     Sharer user;
   };
 
+  [[nodiscard]] std::size_t threads_max() const REQUIRES(mutex_);
+  [[nodiscard]] bool all_busy() const REQUIRES(mutex_);
+  void note_slow(Place& place);
   [[nodiscard]] bool has_its_share(Sharer user) const REQUIRES(mutex_);
   [[nodiscard]] bool has_share_of_queue(Sharer user) const REQUIRES(mutex_);
   base::Result<Place*> find(const std::string& baton) REQUIRES(mutex_);

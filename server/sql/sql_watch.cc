@@ -24,7 +24,7 @@ SqlWatch::Watched::Watched(SqlWatch& watch, const Statement& statement)
     : watch_(watch),
       statement_(statement),
       served_({statement.db, watch.node_.config().node_id, statement.database, statement.user, statement.sql, 0,
-               statement.process}),
+               statement.process, statement.has_full_access}),
       overrun_(statement.sql, statement.deadline) {
   const base::MutexLock lock(watch_.mutex_);
   watch_.all_.push_back(this);

@@ -31,6 +31,7 @@ class SqlWatch {
     base::Micros deadline = 0;
     bool writes = false;                   // it does, or its transaction has
     const vfs::Client* process = nullptr;  // as in vfs::ServedStatement
+    bool has_full_access = false;
   };
   struct Runaway {
     std::string database;

@@ -146,10 +146,10 @@ void Activity::begin_write(std::uint64_t ticket) {
   enter(Phase::kWrites);
 }
 
-// The statements of the node's clients get no time for their work: a client could keep the lock with one after the other.
+// The statements of the node's other clients get no time for their work: one could keep the lock with one after the other.
 void Activity::begin_work(EndedBy ended_by) {
   const bool is_own = work_.kind() == WorkMeter::Kind::kOwnCode;
-  if (phase_ == Phase::kIdle || (of_node_ && !is_own)) return;
+  if (phase_ == Phase::kIdle || (of_node_ && !is_own && work_.kind() != WorkMeter::Kind::kOwner)) return;
   work_.begin(*slot_, host_handle_.load(kRelaxed));
   if (!is_own && ended_by == EndedBy::kApplication) return;
   flags_ |= ActivitySlot::kEndsByItself;

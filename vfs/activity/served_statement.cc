@@ -18,7 +18,10 @@ ServedStatement::ServedStatement(const About& about) : outer_(innermost) {
   activity_ = connection != nullptr ? &connection->activity : own_.get();
   Activity& activity = *activity_;
   if (activity.was_refused()) activity.finish();
-  if (activity.work_.kind() != WorkMeter::Kind::kOwnCode) activity.end_work();  // see Activity::begin_work()
+  if (activity.work_.kind() != WorkMeter::Kind::kOwnCode) {  // see Activity::begin_work()
+    activity.work_.set_kind(about.has_full_access ? WorkMeter::Kind::kOwner : WorkMeter::Kind::kProgram);
+    if (!about.has_full_access) activity.end_work();
+  }
   activity.of_node_ = true;
   activity.host_handle_.store(nullptr, std::memory_order_relaxed);
   const std::uint32_t pid = about.process != nullptr ? about.process->pid : 0;

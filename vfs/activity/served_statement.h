@@ -26,6 +26,7 @@ class ServedStatement {
     const char* sql = "";
     std::uint64_t request = 0;        // for the executor: activity_id() of the forwarded request
     const Client* process = nullptr;  // that has sent it, if that is another one
+    bool has_full_access = false;
   };
 
   explicit ServedStatement(const About& about);

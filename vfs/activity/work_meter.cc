@@ -154,9 +154,10 @@ void WorkMeter::sample() {
   const base::Micros now = coarse_now();
   if (slot == nullptr || now - began_ < kSampleEvery / 2) return;
   if (slot->ends_by_itself()) return reset_idle_time(*slot, now);
+  const base::Micros from = std::max(std::exchange(sampled_at_, now), now - kSampleCoversMax);
+  if (kind_ == Kind::kOwner && (slot->state & ActivitySlot::kServed) != 0) return add(*slot, from, now);
   sqlite3* const db = db_.load();
   if (db == nullptr) return;
-  const base::Micros from = std::max(std::exchange(sampled_at_, now), now - kSampleCoversMax);
   const std::optional<int> changes = changes_if_unused(db);
   if (!changes) add(*slot, from, now);
   if (!counts_processor_time()) return;

@@ -25,6 +25,7 @@ class WorkMeter {
   enum class Kind : std::uint8_t {
     kProgram,
     kInit,     // of `hiqlite run --init`: each changed row resets its idle time
+    kOwner,    // of a client of the node with full access: its statements are work
     kOwnCode,  // a migration or an import: our code ends the transaction, so it is never idle
   };
 

@@ -147,6 +147,7 @@ bool Stream::only_reads() const { return only_reads_ || !caller_->may(Permission
 
 void Stream::begin_turn(sql::SqlConnection& connection, const Answer& client) {
   sql::Context turn{.user = caller_->user().name, .sees = only_reads() ? exec::Sees::kNodeToRead : exec::Sees::kNode};
+  turn.sharer = caller_->sharer();
   if (caller_->confined()) turn.sees = exec::Sees::kDatabase;
   base::Micros limit = context_.db_timeout;
   if (request_end_ != 0)
