@@ -19,6 +19,7 @@ using base::Result;
 
 constexpr long kBackupMs = 12L * 3600 * 1000;
 constexpr long kStatusMs = 1000;
+constexpr long kWarningMs = 10'000;
 constexpr std::chrono::milliseconds kLook{300};
 
 Result<Json> ask_json(const node::Config& config, const rpc::Call& call, long timeout_ms) {
@@ -158,6 +159,10 @@ base::Status verify(const Parsed& parsed, const node::Config& config) {
 base::Status make(const node::Config& config) {
   HQL_ASSIGN(id, ask_and_show(config, {rpc::Op::kBackup}));
   std::printf("%s\n", id.c_str());
+  std::fflush(stdout);
+  auto status = ask_json(config, {rpc::Op::kStatus}, kWarningMs);
+  if (const Json warning = status ? (*status)["backup"]["warning"] : Json(); warning.is_string() && warning != "")
+    std::fprintf(stderr, "warning: %s\n", warning.get<std::string>().c_str());
   return {};
 }
 

@@ -127,6 +127,7 @@ paths:
                   started: {type: string, format: date-time}
                   id: {type: string, description: when it is done}
                   error: {type: string, description: when it has failed}
+                  warning: {type: string, description: what backups leave out}
         default: {$ref: '#/components/responses/Error'}
     post:
       tags: [node]

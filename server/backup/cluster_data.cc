@@ -5,10 +5,14 @@
 
 #include "cache/state.h"
 #include "node/apply/user_entries.h"
+#include "node/key_values.h"
 
 namespace backup {
 
 base::Term restore_term(node::Node& node) { return restore_term(*node.shared()); }
+
+// Each attempt creates the counters of the earlier ones.
+bool began_with_restore(cache::State& shared) { return shared.counters().get(node::restored_counter(1)).has_value(); }
 
 base::Error restore_is_unfinished() {
   return base::make_error(base::Code::kBusy,
@@ -29,6 +33,11 @@ bool has_tables(const node::NodeStatus& status) {
 
 bool is_worth_a_backup(node::Node& node) {
   return !restore_term(node) && (has_tables(node.status()) || node::has_user_entries(node.shared()->table()));
+}
+
+bool uses_key_values(node::Node& node) {
+  const auto store = node.key_values().status();
+  return node.config().kv_file || (store && store->entries > 0);
 }
 
 }  // namespace backup

@@ -11,6 +11,8 @@ using node::kRestoreTerm;
 // The term in which the unfinished restore of this cluster was last worked on; 0: there is none.
 base::Term restore_term(node::Node& node);
 using node::restore_term;
+// Unlike node::was_restored(), false if the setting found no backup, or found data.
+bool began_with_restore(cache::State& shared);
 // Why no backup is made meanwhile.
 base::Error restore_is_unfinished();
 
@@ -19,5 +21,11 @@ bool has_tables(const node::NodeStatus& status);
 // False for an empty cluster, which may have lost its disks, and for one that is half restored. A backup of either would be the
 // latest one, and hide those that have the data.
 bool is_worth_a_backup(node::Node& node);
+
+// The key-value store is in no backup. Whoever uses it is told so.
+bool uses_key_values(node::Node& node);
+inline constexpr char kKeyValuesLeftOut[] =
+    "backups do not include the key-value store, so no restore brings it back; keep what must last in a table or a "
+    "cache";
 
 }  // namespace backup

@@ -4,11 +4,12 @@ import {confirm} from './dialogs.js';
 import {h, say, target} from './dom.js';
 import {confined, may, state} from './state.js';
 
-/** @typedef {{state: 'none' | 'running' | 'done' | 'failed' | 'unknown', started?: string, id?: string, error?: string}} Run */
+/** @typedef {{state: 'none' | 'running' | 'done' | 'failed' | 'unknown', started?: string, id?: string, error?: string, warning?: string}} Run */
 
 /** @type {(run: Run) => [string, string]} The class and the text. */
 function report_of(run) {
   if (run.state === 'running') return ['soft', `Backing up: ${state.status.backup?.running || 'waiting'}…`];
+  if (run.state === 'done' && run.warning) return ['warning', `Backup ${run.id} is complete, but ${run.warning}.`];
   if (run.state === 'done') return ['done', `Backup ${run.id} is complete.`];
   if (run.state === 'failed') return ['error', `The backup of ${run.started.slice(0, 19).replace('T', ' ')} UTC failed: ${run.error}`];
   if (run.state === 'unknown') return ['warning', 'The node restarted, so the outcome of the backup is unknown. Look for it with: hiqlite backup --list'];

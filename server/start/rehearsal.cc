@@ -93,13 +93,16 @@ Status find_on_server(const node::Config& config, const backup::Settings& settin
   return {};
 }
 
-Status find_in_folder(const node::Config& config, const backup::Settings& settings) {
+Status find_in_folder(const node::Config& config, const backup::Settings& settings, Findings& found) {
   const std::string folder = backup::backup_folder(config);
   // A listing would create the folder.
   if (settings.restore->file.empty() && !exists(folder))
     return settings.restore->or_empty ? base::check_mounted(folder)
                                       : base::make_error(Code::kNotFound, "there is no folder " + folder);
   HQL_TRY(find_restore_source(*settings.restore, *backup::open_folder(base::posix_env(), folder), settings.keys));
+  const Status mounted = base::check_mounted(folder);
+  if (!mounted && settings.restore->file.empty())
+    found.warnings.push_back("backup_restore: newer backups may be missing: " + mounted.error().message);
   return {};
 }
 
@@ -111,7 +114,7 @@ void check_restore(const node::Config& config, const backup::Settings& settings,
   if (const auto old = find_hiqlite_backup(config, *settings.restore, settings.keys, never); !old || *old) {
     if (!old) there = old.error();
   } else {
-    there = on_server ? find_on_server(config, settings) : find_in_folder(config, settings);
+    there = on_server ? find_on_server(config, settings) : find_in_folder(config, settings, found);
   }
   if (there) return;
   const std::string text = "backup_restore = \"" + config.backup_restore + "\": " + there.error().message;

@@ -52,7 +52,7 @@ def unmounted_volume_is_no_empty_store(workspace):
     point.mkdir()
     escaped = str(point).replace(" ", r"\040")
     innocent = f"/dev/a {escaped[:-1]} ext4 defaults\n/dev/b {escaped}/store ext4 noauto\n/dev/c none swap sw\n"
-    fstab.write_text(f"{innocent}/dev/d {escaped}/ ext4 nofail 0 2\n")
+    fstab.write_text(f"{innocent}/dev/null {escaped}/ ext4 nofail 0 2\n")
     unmounted, mounted = with_mounts({"/etc/fstab": fstab}), with_mounts({"/etc/fstab": fstab, point: volume})
     server, _ = single(workspace, f'backup_dir = "{point}/store"\nbackup_restore = "latest_or_empty"\n')
     server.start(before=mounted).execute("CREATE TABLE t AS SELECT 'kept'")

@@ -65,6 +65,7 @@ class Maker {
     manifest.made = manifest.catalogue.time + manifest.clock;
     manifest.id = backup_id(env_.wall_clock(), manifest.catalogue.at.index);
     manifest.key = params_.keys.active();
+    manifest.lacks_key_values = uses_key_values(source_.node());
     for (const node::CatalogueRow& row : manifest.catalogue.rows) HQL_TRY(pack_database(row, backup));
     if (backup.files.empty()) HQL_TRY(backup.completeness());
     HQL_TRY(pack_shared(*replay, backup));

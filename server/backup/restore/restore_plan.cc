@@ -6,6 +6,7 @@
 
 #include "base/error_facts.h"
 #include "base/text/utc_time.h"
+#include "server/backup/cluster_data.h"
 #include "server/backup/restore/hiqlite_source.h"
 #include "server/backup/store/succession.h"
 
@@ -59,7 +60,7 @@ class Planner {
                                  "no earlier backup is complete; try another place with --from, or "
                                  "restore the other databases one by one with --db");
     if (best == nullptr) return no_backup(history);
-    RestorePlan plan{*best, chain_of(history.log, best->index()), std::move(notes_), {}};
+    RestorePlan plan{*best, chain_of(history.log, best->index()), std::move(notes_), {}, predecessor_};
     if (passed_over != nullptr && plan.last() < passed_over->index())
       return later_one_is_damaged(passed_over->defect, *best);
     if (passed_over != nullptr) plan.passed_over = passed_over->defect;
@@ -151,6 +152,9 @@ class Planner {
       if (cluster != succession.holder && lifetime.alive > begun.at(succession.holder).began)
         notes_.push_back(place_ + " also has cluster " + describe(cluster) + "; this is the state of cluster " +
                          base::hex16(succession.holder) + "; --cluster chooses another");
+    std::erase_if(begun,
+                  [began = begun.at(succession.holder).began](const auto& each) { return each.second.began >= began; });
+    if (!begun.empty() && succession.holder != wish_.own) predecessor_ = succession_of(begun).holder;
     return succession.holder;
   }
 
@@ -198,6 +202,7 @@ class Planner {
   const RestoreWish& wish_;
   const std::string place_;
   std::vector<std::string> notes_;
+  std::uint64_t predecessor_ = 0;
 };
 
 // A database that had failed its check restores with the right digest, and with its damage.
@@ -232,6 +237,7 @@ Result<RestorePlan> plan_restore(Catalog& catalog, const Inventory& inventory, c
   Planner planner(catalog, inventory, wish);
   auto plan = wish.id.empty() ? planner.of_moment() : planner.of_id();
   if (plan) note_markers(inventory, wish, *plan);
+  if (plan && plan->backup.manifest->lacks_key_values) plan->notes.emplace_back(kKeyValuesLeftOut);
   if (const Status mounted = catalog.store().check_mounted(); !mounted) {
     if (!plan) return mounted.error();
     plan->notes.push_back("newer backups may be missing: " + mounted.error().message);

@@ -23,6 +23,7 @@ struct RestorePlan {
   std::vector<LogObject> log;      // what may have to be applied to it, in this order; a time can end it earlier
   std::vector<std::string> notes;  // for people: other clusters in the store
   std::string passed_over;         // for people: the defect of a newer backup; "": there is none
+  std::uint64_t predecessor = 0;   // the latest cluster before this one, if the wish named none
   // The last entry that can be had.
   [[nodiscard]] base::Index last() const { return log.empty() ? backup.index() : log.back().last; }
 };

@@ -7,6 +7,7 @@
 #include "base/error_facts.h"
 #include "base/text/utc_time.h"
 #include "cache/saved.h"
+#include "server/backup/cluster_data.h"
 #include "server/backup/log/entries.h"
 #include "server/backup/packed.h"
 #include "server/backup/restore/replay.h"
@@ -173,6 +174,12 @@ class Attempt {
     if (restored.files.empty() && !wish_.database.empty())
       return base::make_error(Code::kNotFound,
                               "there was no database \"" + wish_.database + "\" at " + base::time_text(restored.time));
+    if (plan_.predecessor != 0 && !began_with_restore(*restored.shared))
+      restored.notes.push_back(
+          "this is the state of cluster " + base::hex16(manifest_.cluster) +
+          ", which began without a restore of the earlier cluster; for the earlier data use --cluster " +
+          base::hex16(plan_.predecessor) +
+          ", or empty data directories and backup_restore = \"cluster:" + base::hex16(plan_.predecessor) + "\"");
     const bool has_all = wish_.own == manifest_.cluster && wish_.committed;
     if (wish_.moment.time && !reached_ && !has_all && *wish_.moment.time > restored.time)
       restored.notes.push_back(catalog_.store().name() + " has nothing between " + base::time_text(restored.time) +

@@ -56,6 +56,7 @@ std::string to_json(const Manifest& manifest) {
                                  {"digest", base::hex16(row.digest)},
                                  {"last_index", row.last.index.value},
                                  {"last_term", row.last.term.value}});
+  if (manifest.lacks_key_values) json["lacks_key_values"] = true;
   return base::dump_json_indented(json, 2) + "\n";
 }
 
@@ -76,6 +77,7 @@ Result<Manifest> parse_manifest(const std::string& text, const std::string& wher
     manifest.node = base::NodeId(json.at("node").get<std::uint64_t>());
     manifest.key = json.at("key");
     manifest.bytes = json.at("bytes");
+    manifest.lacks_key_values = json.value("lacks_key_values", false);
     node::Catalogue& all = manifest.catalogue;
     all.at = {base::Term(json.at("term").get<std::uint64_t>()), base::Index(json.at("index").get<std::uint64_t>())};
     all.time = json.at("entry_time_us");

@@ -26,6 +26,7 @@ struct Manifest {
   std::string key;            // name of the key; "": not encrypted
   std::uint64_t bytes = 0;    // stored
   node::Catalogue catalogue;
+  bool lacks_key_values = false;  // its node used the key-value store
 };
 
 std::string to_json(const Manifest& manifest);

@@ -163,10 +163,9 @@ Result<std::string> restore_as_database(BackupSite& site, const std::string& opt
                      {"time", base::time_text(restored.time)},
                      {"index", restored.catalogue.at.index.value},
                      {"pages", pages}});
-  if (!wish.warning.empty()) {
-    result["warning"] = wish.warning;
-    base::log_warn("backup: hql_restore(): " + wish.warning);
-  }
+  if (!wish.warning.empty()) base::log_warn("backup: hql_restore(): " + wish.warning);
+  for (const std::string& note : restored.notes) wish.warning += (wish.warning.empty() ? "" : ". ") + note;
+  if (!wish.warning.empty()) result["warning"] = wish.warning;
   return base::dump_json(result);
 }
 

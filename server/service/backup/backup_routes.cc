@@ -34,13 +34,14 @@ class RequestedBackup {
     outcome_.emplace(id);
   }
 
-  [[nodiscard]] std::string json() const {
+  [[nodiscard]] std::string json(const std::string& warning) const {
     const base::MutexLock lock(mutex_);
     base::Json json = base::Json::object();
     json["state"] = started_at_ == 0 ? "none" : !outcome_ ? "running" : *outcome_ ? "done" : "failed";
     if (started_at_ != 0) json["started"] = base::time_text(started_at_);
     if (outcome_ && *outcome_) json["id"] = std::string(base::text_of(**outcome_));
     if (outcome_ && !*outcome_) json["error"] = base::to_string(outcome_->error());
+    if (!warning.empty()) json["warning"] = warning;
     return base::dump_json(json) + "\n";
   }
 
@@ -57,14 +58,14 @@ http::Handler backup_handler(LiveBackups& backups) {
   return [last, &backups](const http::Request& request, const std::shared_ptr<http::Answer>& answer) {
     // `backup` alone only downloads, so read-only users have it. A stored backup takes room on the node's disk.
     if (const auto refusal = admit(request, http::Permission::kSnapshot)) return http::send_refusal(*answer, *refusal);
-    if (request.method != "POST") return answer->send(200, http::kJson, last->json());
+    if (request.method != "POST") return answer->send(200, http::kJson, last->json(backups.current()->warning()));
     if (!request.body.empty()) return http::send_error(*answer, 400, "POST /backup takes no body; nothing was started");
     if (!last->begin())
       return http::send_error(*answer, 409, "a backup is running, so no other was started; GET /backup tells its end");
     rpc::Call call;
     call.op = rpc::Op::kBackup;
     backups.serve(call, [last](const base::Result<base::Bytes>& id) { last->end(id); });
-    answer->send(202, http::kJson, last->json());
+    answer->send(202, http::kJson, last->json(backups.current()->warning()));
   };
 }
 

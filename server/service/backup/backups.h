@@ -54,6 +54,8 @@ class Backups : public std::enable_shared_from_this<Backups> {
   // JSON: `backup` in hql_status().
   [[nodiscard]] std::string status() const;
   [[nodiscard]] http::BackupHealth health() const;
+  // What the backups of this node leave out, for people; "": nothing.
+  [[nodiscard]] std::string warning() const;
   [[nodiscard]] bool is_restoring() const { return restoring_; }
 
  private:
@@ -72,6 +74,7 @@ class Backups : public std::enable_shared_from_this<Backups> {
   base::Result<backup::PackedBackup> pack_backup();
   void hand_out(const Targets& targets, const std::shared_ptr<const backup::PackedBackup>& backup, const Made& done);
   [[nodiscard]] bool awaits_data(const node::NodeStatus& status) const;  // any thread
+  void tell_warning();                                                   // any thread
   Text run(const rpc::Call& call);
   Text list(const rpc::Call& call);
   Text verify(const std::string& what);
@@ -81,6 +84,7 @@ class Backups : public std::enable_shared_from_this<Backups> {
   // clock_lane_
   void tick();
   void begin_cluster();
+  void look_for_late_backups();
   void start_targets();
   void make_due_backups(const node::NodeStatus& status);
   void verify_if_due(const node::NodeStatus& status);
@@ -105,9 +109,11 @@ class Backups : public std::enable_shared_from_this<Backups> {
   base::Micros verify_failed_at_ GUARDED_BY(mutex_) = 0;  // wall clock
 
   // clock_lane_
-  std::optional<ClusterRestore> first_;  // until a new cluster has what it begins with
+  std::optional<ClusterRestore> first_;         // until a new cluster has what it begins with
+  std::optional<backup::RestoreSetting> late_;  // its setting after that, while the cluster may still restore
   std::optional<BackupSchedule> backups_;
   std::optional<BackupSchedule> verifications_;
+  bool has_warned_ = false;
   // The thread that stops.
   bool started_ = false;
   bool led_ = false;

@@ -21,11 +21,14 @@ constexpr Micros kVerifyRetry = 600 * base::kSecond;
 
 void Backups::tick() {
   if (site_.stopping) return;
+  if (late_) look_for_late_backups();
   if (first_) begin_cluster();
   if (!first_ && !site_.held) {
     const node::NodeStatus status = site_.node.status();
     make_due_backups(status);
     verify_if_due(status);
+    if (site_.config.backup_continuous || backups_)
+      if (!warning().empty() && !std::exchange(has_warned_, true)) tell_warning();
   }
   clock_lane_.post_at(base::posix_env().now() + (first_ ? kRestoreTick : kTick), [this] { tick(); });
 }
@@ -34,11 +37,24 @@ void Backups::begin_cluster() {
   const auto done = first_->go_on();
   if (!done) site_.alarms.report(Cause::kRestore, done.error());
   if (!done || !*done) return;
+  late_ = first_->setting();
   first_.reset();
   site_.restoring.say("");
   site_.alarms.clear(Cause::kRestore);
   restoring_ = false;
   start_targets();
+}
+
+// A program that has a database open must not see it replaced. So only the next start restores beside one.
+void Backups::look_for_late_backups() {
+  const auto shared = site_.node.shared();
+  const bool has_begun =  // another node has found them
+      backup::restore_term(*shared) || (!node::was_restored(*shared) && !backup::began_with_restore(*shared));
+  if (!late_->or_empty || (!has_begun && !may_restore_later(site_, *late_))) return late_.reset();
+  if (!has_begun && (site_.node.status().database_count > 0 || !has_late_backups(site_, *late_))) return;
+  first_.emplace(site_, *late_).begin();
+  late_.reset();
+  restoring_ = true;
 }
 
 // Another node may have `backup_restore`, or this one had it and has not finished. Clients wait for that restore too.

@@ -42,6 +42,7 @@ void Backups::make_backup(Targets targets, Occasion occasion, const Made& done) 
   for (backup::Target* const target : targets) target->expect_backup();
   const auto make = [this, targets = std::move(targets), occasion, done] {
     auto packed = pack_backup();
+    if (packed && occasion == Occasion::kOrdered) tell_warning();
     Targets takers;
     for (backup::Target* const target : targets) {
       if (!packed) {

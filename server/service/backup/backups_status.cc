@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/json.h"
 #include "base/text/utc_time.h"
@@ -43,6 +44,15 @@ http::BackupHealth Backups::health() const {
   return health;
 }
 
+std::string Backups::warning() const { return backup::uses_key_values(site_.node) ? backup::kKeyValuesLeftOut : ""; }
+
+void Backups::tell_warning() {
+  const std::string text = warning();
+  if (text.empty()) return;
+  base::log_warn("backup: " + text);
+  site_.node.note("backup", text);
+}
+
 std::string Backups::status() const {
   const auto text_or_null = [](const std::string& text) { return text.empty() ? Json(nullptr) : Json(text); };
   std::string running = site_.restoring.text();
@@ -73,6 +83,7 @@ std::string Backups::status() const {
   Json json = {{"running", text_or_null(running)}, {"last", text_or_null(last_)}, {"error", error}};
   for (const char* const key : {"restorable_time", "restorable_index", "restorable_lag_ms"})
     json[key] = targets.back()[key];
+  json["warning"] = warning();
   json["restoring"] = awaits_data(status);
   json["verified_time"] = text_or_null(verified_at_ != 0 ? base::time_text(verified_at_) : "");
   json["log_index"] = shipped ? Json(shipped.value) : Json(nullptr);

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "base/log.h"
+#include "base/os/mounts.h"
 #include "base/os/posix_env.h"
 #include "base/text/utc_time.h"
 #include "cache/answers.h"
@@ -56,7 +57,6 @@ Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::
     return base::make_error(Code::kNotFound,
                             "\"" + setting.file + "\" cannot be read here; one voter at least needs the file");
   }
-  if (setting.id.empty()) HQL_TRY(store.check_mounted());  // an id means the same backup on any volume
   backup::Catalog catalog(store, keys);
   bool found = false;
   const Status listed = catalog.with_inventory([&](const backup::Inventory& inventory) -> Status {
@@ -66,8 +66,22 @@ Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::
     if (!plan.backup.manifest->key.empty()) HQL_TRY(keys.find(plan.backup.manifest->key));
     return {};
   });
+  if (!listed || !found) HQL_TRY(store.check_mounted());
   if (!listed) return listed.error();
   return found;
+}
+
+bool may_restore_later(BackupSite& site, const backup::RestoreSetting& setting) {
+  return setting.or_empty && !site.targets.back()->store().is_server() &&
+         !backup::began_with_restore(*site.node.shared()) && !backup::is_worth_a_backup(site.node);
+}
+
+bool has_late_backups(BackupSite& site, const backup::RestoreSetting& setting) {
+  if (!may_restore_later(site, setting)) return false;
+  backup::Store& store = site.targets.back()->store();
+  const auto inventory = backup::Catalog(store, site.keys).list();
+  return inventory && inventory->has_backups() && inventory->of(site.node.status().cluster_id).backups.empty() &&
+         find_restore_source(setting, store, site.keys).has_value();
 }
 
 Result<std::optional<backup::HiqliteSource>> find_hiqlite_backup(const node::Config& config,
@@ -89,7 +103,7 @@ Result<std::optional<backup::HiqliteSource>> find_hiqlite_backup(const node::Con
 
 void ClusterRestore::begin() {
   began_empty_ = !is_done() && (attempts() > 0 || node_.databases({}, 1).empty());
-  if (!is_done()) node_.close_door();
+  if (!is_done() || may_restore_later(site_, setting_)) node_.close_door();
   if (takes_over_hiqlite(site_.config)) takeover_.emplace(node_);
 }
 
@@ -114,6 +128,10 @@ void ClusterRestore::tell(const std::string& text) {
 
 Result<bool> ClusterRestore::go_on() {
   if (is_done()) {
+    if (const bool is_healthy = node_.status().state == "healthy"; has_late_backups(site_, setting_)) {
+      if (is_healthy) HQL_TRY(revoke_empty_start());
+      return false;
+    }
     tell(began_empty_ ? "this node gets its data from the cluster; the log of the node that led at the start says what "
                         "was restored"
                       : kSkipped);
@@ -133,6 +151,16 @@ Result<bool> ClusterRestore::go_on() {
   found_ = false;
   act_at_ = base::posix_env().now() + kRetry;
   return stepped.error();
+}
+
+Status ClusterRestore::revoke_empty_start() {
+  const node::Door::Key key;
+  HQL_ASSIGN(has_data, has_client_data());
+  if (has_data || !may_restore_later(site_, setting_)) return {};
+  told_ = false;
+  began_empty_ = true;
+  HQL_TRY(apply(cache::CounterRemove{node::restored_counter(0)}));
+  return {};
 }
 
 Status ClusterRestore::step(const node::NodeStatus& status) {
@@ -165,7 +193,22 @@ Result<bool> ClusterRestore::probe() {
   if (source_) return true;
   backup::RestoreSetting setting = setting_;
   setting.or_empty = setting.or_empty && attempts() == 0;
-  return find_restore_source(setting, target().store(), site_.keys);
+  HQL_ASSIGN(found, find_restore_source(setting, target().store(), site_.keys));
+  if (setting.id.empty() && setting.file.empty()) HQL_TRY(await_volume());  // an id means the same backup on any volume
+  return found;
+}
+
+// The backups beneath a mount point are the right ones if its line is a leftover. Otherwise the volume may have newer ones.
+Status ClusterRestore::await_volume() {
+  Status mounted = target().store().check_mounted();
+  if (mounted) return {};
+  const auto wait = base::mount_time_max(backup::backup_folder(site_.config));
+  if (!wait) return mounted;
+  if (unmounted_since_ == 0) unmounted_since_ = base::now();
+  if (base::now() >= unmounted_since_ + *wait) return {};
+  return base::make_error(Code::kIo, mounted.error().message +
+                                         "; otherwise the backups beneath it are restored after " +
+                                         std::to_string(*wait / base::kSecond) + " s");
 }
 
 Result<bool> ClusterRestore::has_complete_directory(const node::NodeStatus& status) {
@@ -330,6 +373,9 @@ Status ClusterRestore::write_databases() {
   HQL_TRY(write_shared(*restored.shared));
   tell("the cluster begins with " + std::to_string(restored.files.size()) + " databases of cluster " +
        base::hex16(restored.cluster) + ", as they were at " + base::time_text(restored.time));
+  for (const std::string& note : restored.notes) node_.note("backup", note);
+  if (config.kv_file && std::count(restored.notes.begin(), restored.notes.end(), backup::kKeyValuesLeftOut) == 0)
+    base::log_warn(std::string("backup: ") + backup::kKeyValuesLeftOut);
   return {};
 }
 

@@ -7,6 +7,7 @@
 //
 // The doors open when the newest attempt was completed. So a leader that was replaced, and does not know it yet, opens nothing.
 // A leader begins only if it can read the backup. When it does not begin, a follower that can read it asks for the leadership.
+// An empty folder may be the mount point of a late volume. So `latest_or_empty` looks again until the cluster has data.
 // With the data directories of Hiqlite, a node has the backup if its directory is complete (hiqlite_takeover.h).
 // One thread, blocking.
 #pragma once
@@ -29,6 +30,10 @@ inline constexpr base::Micros kDoorLook = 200 * base::kMillisecond;
 // Whether there is something to restore, and its key is known. False only for `latest_or_empty`.
 base::Result<bool> find_restore_source(const backup::RestoreSetting& setting, backup::Store& store,
                                        const backup::Keys& keys);
+// For a cluster that is done with the setting: whether it has started empty, and still has no data.
+bool may_restore_later(BackupSite& site, const backup::RestoreSetting& setting);
+// The same, and its folder now has backups that restore, all of other clusters.
+bool has_late_backups(BackupSite& site, const backup::RestoreSetting& setting);
 
 // The backup of Hiqlite that `setting` names, after a try of its key. Nothing: it names none, or a plain file.
 base::Result<std::optional<backup::HiqliteSource>> find_hiqlite_backup(const node::Config& config,
@@ -41,6 +46,7 @@ class ClusterRestore {
   ClusterRestore(BackupSite& site, backup::RestoreSetting setting)
       : site_(site), node_(site.node), setting_(std::move(setting)) {}
 
+  [[nodiscard]] const backup::RestoreSetting& setting() const { return setting_; }
   // Before clients come.
   void begin();
   // Looks what is to be done now, and does it. Call it again while it returns false.
@@ -54,6 +60,8 @@ class ClusterRestore {
   base::Status step(const node::NodeStatus& status);
   // Whether there is something to restore. False only for `latest_or_empty`.
   base::Result<bool> probe();
+  base::Status await_volume();
+  base::Status revoke_empty_start();
   // Whether this node is one that can restore from its directory of Hiqlite.
   base::Result<bool> has_complete_directory(const node::NodeStatus& status);
   base::Status take_lead(const node::NodeStatus& status);
@@ -84,6 +92,7 @@ class ClusterRestore {
   bool may_drop_ = false;                        // no database is a client's
   base::Term term_;                              // the last one seen
   base::Micros act_at_ = 0;                      // Env::now(); nothing is tried before
+  base::Micros unmounted_since_ = 0;             // Env::now()
 };
 
 }  // namespace server
