@@ -58,6 +58,9 @@ void ApplyQueue::enqueue(const Decision& decision) {
   decided_ = decision.id.index;
   const bool wanted =
       decision.effect == Effect::kPublish || decision.effect == Effect::kCreate || decision.effect == Effect::kDrop;
+  // Two logs have different entries with one id. Only the digests show that.
+  if (decision.refusal && decision.refusal->code == Code::kDiverged && databases_.contains(decision.db))
+    hooks_.stopped(databases_.at(decision.db).name, *decision.refusal);
   if (!wanted) return;
   Database& database = databases_[decision.db];
   if (decision.effect == Effect::kCreate) {

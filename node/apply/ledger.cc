@@ -223,6 +223,11 @@ void Ledger::decide_tx(const base::Entry& entry, Decision& decision) {
   }
   if (header->digest_before != database.digest && !unchecked) {
     make_void(decision, "digest before is not the last transaction's digest after");
+    decision.refusal = base::make_error(
+        base::Code::kDiverged,
+        "entry " + text(entry.id) + " was made on other content than this node has at " + text(database.last) +
+            ": a data_dir was restored from a copy, or lost acknowledged entries. This node applies no more "
+            "transactions of that history; save its files, and start the outdated node with an empty data_dir");
     return;
   }
   if (header->page_size != database.page_size) {

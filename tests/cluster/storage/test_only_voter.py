@@ -1,5 +1,6 @@
-"""The only voter gets a damaged database back from a learner."""
+"""A cluster of one voter and one learner, whose voter has lost data."""
 import os
+import shutil
 import sqlite3
 import sys
 
@@ -46,4 +47,26 @@ def repaired_from_a_learner(workspace):
             assert read_plain(server.file(), "SELECT count(*) FROM t WHERE v LIKE 'acknowledged%'") == [str(count)], harm.__name__
 
 
-SCENES = scenes(slow=(repaired_from_a_learner,))
+def learner_reports_a_rolled_back_voter(workspace):
+    """Both restart, so nobody remembers the voter's later start. It uses a term and its indexes again, so Raft sees equal logs."""
+    cluster = Cluster(workspace, 2).start().wait_healthy()
+    voter, learner = cluster.servers
+    voter.run("status", "--wait", "complete")
+    voter.execute("SELECT hql_member_demote(2)")
+    voter.execute("CREATE TABLE t AS SELECT 1")
+    voter.stop()
+    shutil.copytree(voter.data_dir, voter.data_dir + ".old")
+    voter.start().execute("INSERT INTO t VALUES (2)")
+    cluster.wait_equal()
+    assert "DIVERGED" not in learner.status()["last_error"]
+    cluster.stop()
+    shutil.rmtree(voter.data_dir)
+    os.rename(voter.data_dir + ".old", voter.data_dir)
+    voter.start().execute("INSERT INTO t VALUES (3)")
+    learner.start(wait_ready=False)
+    voter.execute("INSERT INTO t VALUES (4)")
+    wait_until(lambda: "restored from a copy" in (learner.status() or {}).get("last_error", ""), "the learner to report it")
+    assert read_plain(learner.file(), "SELECT * FROM t") == ["1", "2"]
+
+
+SCENES = scenes(slow=(repaired_from_a_learner, learner_reports_a_rolled_back_voter))
