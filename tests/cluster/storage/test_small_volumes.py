@@ -106,5 +106,19 @@ def overlapping_commits_leave_no_node_full(workspace):
         all_work(cluster)
 
 
+def drop_overtakes_a_transaction_without_room(workspace):
+    cluster = Cluster(workspace, 3).start().wait_healthy()
+    leader, full = cluster.leader(), cluster.followers()[0]
+    leader.execute("CREATE TABLE t(x)", db="large.db")
+    cluster.wait_equal("large.db")
+    full.stop()
+    full.start(HQL_FAULT="image.wal_write:enospc")
+    leader.execute("INSERT INTO t VALUES (1)", db="large.db")
+    wait_until(lambda: full.status()["state"] == "disk_full", "the follower to say that its disk is full")
+    ask(leader, "SELECT hql_drop_database('large.db')")
+    wait_until(lambda: not os.path.exists(full.file("large.db")), "the drop")
+    full.run("status", "--wait", "healthy")
+
+
 SCENES = scenes(slow=(small_majority_refuses, small_leader_refuses, small_minority_recovers_after_the_drop, single_node_refuses,
-                      overlapping_commits_leave_no_node_full))
+                      overlapping_commits_leave_no_node_full, drop_overtakes_a_transaction_without_room))
