@@ -8,8 +8,9 @@
 namespace node {
 namespace {
 
-// A leader that fails right behind a bridge leaves a session with that timeout, until its next renewal.
-constexpr base::Micros kBridgeMax = 3600 * base::kSecond;
+// A leader that fails right behind a bridge leaves a session with that timeout, until its next renewal. So the lock of a
+// holder that dies with that leader lasts this much longer.
+constexpr base::Micros kBridgeMax = 60 * base::kSecond;
 
 }  // namespace
 

@@ -68,6 +68,15 @@ TEST(Sessions, Idle_AddsNoEntryAndSurvivesTheNextWrite) {
   EXPECT_EQ(scene.entries(), before + 3) << "the bridge, the last renewal and the write";
 }
 
+// The bridge is as long as the log was idle. If a leader fails right behind it, a dead holder keeps its lock for that time.
+TEST(Sessions, IdleForOverAMinute_LogsItsRenewal) {
+  IdleSingleton scene(1);
+  const std::uint64_t before = scene.entries();
+  scene.cluster.run_for(62 * kSecond);
+  EXPECT_GT(scene.entries(), before);
+  scene.expect_kept();
+}
+
 TEST(Sessions, Idle_SurvivesALeaderChange) {
   for (const Cluster::Stop how : {Cluster::Stop::kKill, Cluster::Stop::kPowerCut}) {
     IdleSingleton scene(2);
