@@ -25,8 +25,10 @@
 #include "cli/run/program_file.h"
 #include "cli/run/supervisor.h"
 #include "cli/serve/systemd_unit.h"
+#include "ext/preload/launch_state.h"
 #include "ext/preload/settings.h"
 #include "server/start/data_dir_lock.h"
+#include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/pipeline_mode.h"
 #include "vfs/process/launcher_fence.h"
@@ -161,6 +163,7 @@ class Launch {
                : preloading_.environment(data_dir_, mappings_, supervisor_.notes_address());
     if (lock != nullptr) set_variable(variables, HQL_RUN_FENCE, vfs::launcher_fence_text(data_dir_, lock->fence()));
     if (no_functions_) set_variable(variables, HQL_RUN_NO_FUNCTIONS, "1");
+    if (parsed_.has("reader-functions")) set_variable(variables, HQL_READER_FUNCTIONS, "1");
     return variables;
   }
 

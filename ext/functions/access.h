@@ -13,16 +13,17 @@
 namespace ext {
 
 // Facts about the process. None is ever taken back.
-void note_launched();       // it runs under `hiqlite run`
-void note_own_load();       // the program itself has loaded the extension
-void note_mappings();       // it may have mapped paths
-void withhold_functions();  // --no-functions, or sql_functions = false
+void note_launched();           // it runs under `hiqlite run`
+void note_own_load();           // the program itself has loaded the extension
+void note_mappings();           // it may have mapped paths
+void withhold_functions();      // --no-functions, or sql_functions = false
+void allow_reader_functions();  // --reader-functions, or its variable
 
 // Whether a connection that is being opened gets the functions and tables.
 bool gets_functions(sqlite3* db);
 
 // Before each call of a function, and each scan of a table. The answer is never kept: ATTACH and PRAGMA query_only change it.
-// Errors: kRefused; those of reading that pragma.
+// Errors: kRefused; those of reading that pragma, or the schema.
 base::Status check_access(sqlite3* db, const char* name, std::span<sqlite3_value* const> arguments = {});
 
 }  // namespace ext

@@ -7,6 +7,7 @@
 #include "exec/joining.h"
 #include "ext/functions/clear_counters.h"
 #include "ext/functions/sql_function.h"
+#include "vfs/shim.h"
 
 namespace ext {
 namespace {
@@ -56,7 +57,7 @@ Result<Value> put_in_doubt(Caller& caller, cache::Put put, base::Index oldest) {
 // the connection has written, its value may be what it wrote, which is newer than any miss.
 Result<Value> put(Caller& caller, cache::Put put) {
   const base::Index seen = caller.misses().take(put.cache, put.key, now());
-  const bool writes = exec::joins(caller.db()) && sqlite3_txn_state(caller.db(), nullptr) == SQLITE_TXN_WRITE;
+  const bool writes = exec::joins(caller.db()) && vfs::writes_to_any(caller.db());
   if (!seen && !writes) {
     const Misses::Overflow overflow = caller.misses().overflow(now());
     if (overflow.oldest && !caller.wrote_since(overflow.newest))

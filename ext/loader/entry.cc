@@ -103,6 +103,12 @@ void take_launch_state() {
   if ((state & kLaunchActive) != 0) note_launched();
   if ((state & kLaunchNoFunctions) != 0) withhold_functions();
   if ((state & kLaunchLoading) == 0) note_own_load();
+  const char* const given = ::secure_getenv(HQL_READER_FUNCTIONS);
+  const std::string readers = given != nullptr ? given : "";
+  if ((state & kLaunchReaderFunctions) != 0 || readers == "1")
+    allow_reader_functions();
+  else if (!readers.empty() && readers != "0")
+    base::tell_once("hiqlite: " HQL_READER_FUNCTIONS "=\"" + readers + "\" counts as 0; expected 1 or 0");
 }
 
 base::Status load_first(sqlite3* db, const sqlite3_api_routines* api) {

@@ -3,11 +3,14 @@
 #pragma once
 
 #define HQL_LAUNCH_STATE "hiqlite_launch_state"
+// "1": read-only connections may read caches and the status. The extension reads it too, for mapped paths without the launcher.
+#define HQL_READER_FUNCTIONS "HIQLITE_READER_FUNCTIONS"
 
 enum LaunchState {
-  kLaunchActive = 1,       // the process is a program under `hiqlite run`
-  kLaunchNoFunctions = 2,  // with --no-functions
-  kLaunchLoading = 4,      // on this thread the preload library loads the extension, not the program
+  kLaunchActive = 1,           // the process is a program under `hiqlite run`
+  kLaunchNoFunctions = 2,      // with --no-functions
+  kLaunchLoading = 4,          // on this thread the preload library loads the extension, not the program
+  kLaunchReaderFunctions = 8,  // with HQL_READER_FUNCTIONS
 };
 
 #ifndef __cplusplus

@@ -31,6 +31,7 @@ static char secret[64];
 static int launcher_is_root;
 static int is_quiet;
 static int no_functions;
+static int reader_functions;
 static int allows_reset;
 static atomic_int warnings;
 static atomic_ullong told[TOLD_MAX];
@@ -51,6 +52,8 @@ int read_settings(void) {
   const char* const level = secure_getenv("HQL_LOG_LEVEL");
   is_quiet = level != NULL && (strcmp(level, "error") == 0 || strcmp(level, "off") == 0);
   no_functions = secure_getenv(HQL_RUN_NO_FUNCTIONS) != NULL;
+  const char* const given_readers = secure_getenv(HQL_READER_FUNCTIONS);
+  reader_functions = given_readers != NULL && strcmp(given_readers, "1") == 0;
   const char* const given_reset = secure_getenv(HQL_RUN_ALLOW_RESET);
   allows_reset = given_reset != NULL && given_reset[0] == '1' && secret[0] != '\0';
   sql = strdup(given_sql);
@@ -65,6 +68,7 @@ int restore_fence(void) { return fence[0] == '\0' || setenv(HQL_RUN_FENCE, fence
 
 const char* setting_sql(void) { return sql; }
 int withholds_functions(void) { return no_functions; }
+int has_reader_functions(void) { return reader_functions; }
 const char* extension_path(void) { return extension; }
 int is_check(void) { return files[0] != '/'; }
 int has_mappings(void) { return strcmp(files, "check/") != 0 || patterns[0] != '\0'; }

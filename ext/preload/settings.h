@@ -36,6 +36,7 @@ enum NoteField {
 int read_settings(void);
 const char* setting_sql(void);  // null: there are no settings
 int withholds_functions(void);
+int has_reader_functions(void);
 // Before the extension is loaded. Puts HQL_RUN_FENCE back if the program has cleared its environment, as php-fpm does. 0: out of memory.
 int restore_fence(void);
 const char* extension_path(void);

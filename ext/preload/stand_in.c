@@ -190,7 +190,8 @@ static void load_once(struct Copy* copy) {
 
 int hiqlite_launch_state(void) {
   if (setting_sql() == NULL) return 0;
-  return kLaunchActive | (withholds_functions() ? kLaunchNoFunctions : 0) | (is_loading ? kLaunchLoading : 0);
+  return kLaunchActive | (withholds_functions() ? kLaunchNoFunctions : 0) | (is_loading ? kLaunchLoading : 0) |
+         (has_reader_functions() ? kLaunchReaderFunctions : 0);
 }
 
 // Only one copy of a process can have the extension, so a stripped copy waits for a mapped file. Any other loads it for its first file:

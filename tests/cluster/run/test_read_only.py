@@ -121,8 +121,35 @@ def other_connections_keep_their_functions(workspace):
         assert first == third == 1 and READ_ONLY in second, (first, second, third)
         for verdict in "SQLITE_DENY", "SQLITE_IGNORE":
             hide = f"!db.set_authorizer(lambda action, *_: sqlite3.{verdict} if action == sqlite3.SQLITE_PRAGMA else sqlite3.SQLITE_OK)"
-            assert "authorizer" in answers(program, "app.db", "PRAGMA query_only = ON", hide, WRITE)[-1], verdict
+            for uri in "app.db", ":memory:":
+                assert READ_ONLY in answers(program, uri, "PRAGMA temp.query_only = ON", hide, WRITE)[-1], (verdict, uri)
+                assert answers(program, uri, hide, WRITE, WRITE, "SELECT count(*) FROM temp.sqlite_master") == [None, 1, 1, 0], (verdict, uri)
+            in_transaction = "BEGIN", WRITE, "INSERT INTO t VALUES (2)", "SELECT hql_cache_put('c', 'k', 1) > 0", "ROLLBACK"
+            assert "error" not in str(answers(program, "app.db", hide, *in_transaction))
+            assert answers(program, "app.db", hide, "SELECT count(*) FROM t", "SELECT hql_cache_get('c', 'k')") == [None, 1, None]
         assert finish(program) == 0
+
+
+def scratch_connection_is_reported(workspace):
+    with Machine(workspace) as machine:
+        warning = "a connection without a replicated file"
+        assert warning not in machine.run("sqlite3", "app.db", WRITE, ".open :memory:", "SELECT hql_status()").stderr
+        assert warning in machine.run("sqlite3", "app.db", WRITE, ".open :memory:", WRITE).stderr
+
+
+def reader_functions(workspace):
+    """They are exactly those whose refusal names the option."""
+    with Machine(workspace) as machine:
+        calls = every_call(machine)
+        machine.write("input", json.dumps(["app.db", "!os.environ.clear()", "CREATE TABLE IF NOT EXISTS t(x)"]) + "\n" +
+                      json.dumps(["file:app.db?mode=ro", *(sql for _, sql in calls)]) + "\n")
+
+        def results(**how):
+            lines = machine.run("sh", "-c", '"$0" -c "$1" <input', PYTHON, PROGRAM, **how).stdout.splitlines()
+            return [(name, str(result)) for (name, _), result in zip(calls, json.loads(lines[1]), strict=True)]
+        named = {name for name, result in results() if "--reader-functions" in result}
+        assert {"hql_cache_get", "hql_status"} <= named and not named & {"hql_query", "hql_config", "hql_activity", "hql_cache_put"}, named
+        assert {name for name, result in results(HIQLITE_READER_FUNCTIONS="1") if READ_ONLY not in result} == named | FOR_READERS
 
 
 def no_functions(workspace):
@@ -228,4 +255,4 @@ def datasette(workspace):
 
 
 SCENES = scenes(read_only_connections, other_connections_keep_their_functions, no_functions, key_of_a_running_node, mappings_without_the_launcher,
-                outside=(datasette,))
+                scratch_connection_is_reported, reader_functions, outside=(datasette,))
