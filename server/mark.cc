@@ -81,6 +81,12 @@ base::Status Mark::set_from(off_t first_byte, off_t length) {
   return {};
 }
 
+bool Mark::is_shared() const {
+  struct flock other {};
+  other.l_type = F_WRLCK;
+  return ::fcntl(fd_, F_OFD_GETLK, &other) == 0 && other.l_type != F_UNLCK;
+}
+
 void Mark::clear() {
   if (!set_) return;
   static_cast<void>(lock(fd_, F_UNLCK, path_));

@@ -36,6 +36,8 @@ class Mark {
   // For kSessions. `boot`: of the cache::Session.
   base::Status set_session(std::uint64_t boot);
   [[nodiscard]] bool is_set() const { return set_; }
+  // Whether another process has it too.
+  [[nodiscard]] bool is_shared() const;
   void clear();
 
  private:

@@ -33,6 +33,7 @@ namespace {
 
 // A switched link causes no event.
 constexpr int kLookEveryMs = 500;
+constexpr int kCopyLookEveryMs = 1;  // a path without its mount fails the program's opens
 constexpr base::Micros kOpenWithin = 10 * base::kSecond;
 constexpr char kRootsPoint[] = "/run/hiqlite-mount";
 
@@ -72,7 +73,7 @@ class MountProcess {
     watch_.emplace(folders_, point, settings_.data_dir);
     for (const base::Micros began = base::now();;) {
       std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {changes.get(), POLLPRI, 0}}};
-      ::poll(waiting.data(), waiting.size(), kLookEveryMs);
+      ::poll(waiting.data(), waiting.size(), uncovered_at_ != 0 ? kCopyLookEveryMs : kLookEveryMs);
       const std::optional<Ending> ended = take_signals();
       if (ended ? ended->code == 0 : base::now() >= began + kOpenWithin) warn_if_unused();
       if (ended) return *ended;
@@ -105,6 +106,13 @@ class MountProcess {
 
   // Another process can replace or delete the file below a mount, which removes that mount. A deployment puts a copy of the placeholder there.
   base::Status keep_covered() {
+    const base::Status covered = cover_copies();
+    if (covered) uncovered_at_ = 0;
+    if (!covered && uncovered_at_ == 0) uncovered_at_ = base::now();
+    return covered || base::now() >= uncovered_at_ + vfs::kCopyWaitMax ? covered : base::ok();
+  }
+
+  base::Status cover_copies() {
     for (std::size_t at = 0; at < covered_.size(); ++at) {
       if (mounts_.covers(covered_[at])) continue;
       if (vfs::look_at(covered_[at]) != vfs::AtPath::kPlaceholder)
@@ -166,6 +174,7 @@ class MountProcess {
   Folders folders_;
   std::optional<UseWatch> watch_;
   pid_t program_ = 0;
+  base::Micros uncovered_at_ = 0;  // 0: all paths lead to the mount
   bool is_serving_ = false;
   bool has_looked_at_use_ = false;
   std::atomic<bool> has_killed_ = false;

@@ -1,4 +1,5 @@
 // hiqlite leave: puts a plain SQLite file with the data in the place of a placeholder.
+#include <poll.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -11,6 +12,7 @@
 #include "cli/run/child.h"
 #include "cli/run/database_listing.h"
 #include "cli/run/mapped_path.h"
+#include "cli/run/node_keeper.h"
 #include "cli/transfer/session.h"
 #include "client/rpc/queries.h"
 #include "exec/copy.h"
@@ -20,6 +22,12 @@
 
 namespace cli {
 namespace {
+
+bool pause_for_node() {
+  constexpr int kPauseMs = 100;
+  ::poll(nullptr, 0, kPauseMs);
+  return true;
+}
 
 base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
   if (server::is_marked(data_dir, mapped.mark()))
@@ -39,13 +47,15 @@ base::Status may_leave(const MappedPath& mapped, const std::string& data_dir) {
     return base::make_error(base::Code::kExists, "the database " + mapped.name + " belongs to " + *other +
                                                      "; name the one that you mean: --db " + mapped.given + "=NAME");
   for (const char* const suffix : {"-wal", "-journal"})
-    if (::access((place + suffix).c_str(), F_OK) == 0)
+    if (!vfs::is_missing(vfs::look_at(place + suffix)))
       return base::make_error(base::Code::kExists, place + suffix + " would damage the file; move it away first");
   return {};
 }
 
 // Only a whole file gets the name. It has the mode and owner of the placeholder, which has that of an imported file.
 base::Status write_back(const MappedPath& mapped, const Session& session) {
+  HQL_TRY(rpc::wait_readable(asker(session.config, session.config.commit_timeout_ms), {mapped.name}, rpc::kAcknowledged,
+                             static_cast<std::uint32_t>(session.config.commit_timeout_ms)));
   if (!mapped.is_member) session.supervisor.progress("exporting", 0, 0);
   return base::replace_file(mapped.place(), [&](const std::string& temporary) {
     const auto pages = exec::export_file(mapped.name, temporary, {});
@@ -67,13 +77,13 @@ bool needs_data(const MappedPath& mapped, const Names& existing, const std::stri
 // A pattern may have databases whose placeholders this machine has not got yet.
 base::Result<std::vector<MappedPath>> files_to_leave(const std::vector<MappedPath>& paths, const Session& session) {
   const std::string& data_dir = session.config.data_dir;
-  HQL_ASSIGN(existing, existing_of(data_dir, paths));
+  HQL_ASSIGN(existing, across_restart([&] { return existing_of(data_dir, paths); }, pause_for_node));
   HQL_ASSIGN(files, files_of(paths, existing));
   std::erase_if(files,
                 [&](const MappedPath& mapped) { return mapped.is_member && !needs_data(mapped, existing, data_dir); });
   for (const MappedPath& mapped : files) {
     HQL_TRY(may_leave(mapped, data_dir));
-    HQL_TRY(check_origin(mapped, data_dir));
+    HQL_TRY(across_restart([&] { return check_origin(mapped, data_dir); }, pause_for_node));
     if (existing.count(mapped.name) == 0)
       return base::make_error(base::Code::kNotFound,
                               "the node of " + data_dir + " has no database " + mapped.name +
@@ -90,12 +100,10 @@ base::Result<std::vector<MappedPath>> files_to_leave(const std::vector<MappedPat
 base::Result<std::string> leave(const Parsed& parsed, const std::vector<MappedPath>& paths, Session& session) {
   HQL_ASSIGN(files, files_to_leave(paths, session));
   for (const MappedPath& mapped : files) {
-    HQL_TRY(rpc::wait_readable(asker(session.config, session.config.commit_timeout_ms), {mapped.name},
-                               rpc::kAcknowledged, static_cast<std::uint32_t>(session.config.commit_timeout_ms)));
     std::error_code ignored;
     if (mapped.is_member)
       std::filesystem::create_directories(std::filesystem::path(mapped.path).parent_path(), ignored);
-    HQL_TRY(write_back(mapped, session));
+    HQL_TRY(across_restart([&] { return write_back(mapped, session); }, pause_for_node));
     session.clear_progress();
     std::printf("%s is a plain SQLite file again.\n", mapped.given.c_str());
   }

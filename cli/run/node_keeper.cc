@@ -1,12 +1,15 @@
 // See node_keeper.h.
 #include "cli/run/node_keeper.h"
 
+#include <linux/magic.h>
+#include <sys/vfs.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <csignal>
 #include <cstring>
+#include <filesystem>
 #include <utility>
 
 #include "base/os/posix_env.h"
@@ -31,9 +34,11 @@ constexpr base::Micros kRemindEvery = 30 * base::kSecond;
 
 }  // namespace
 
-NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir)
+NodeKeeper::NodeKeeper(const Parsed& parsed, std::string data_dir, const std::string& backup_restore)
     : data_dir_(std::move(data_dir)),
       config_(parsed.has("config") ? std::optional(parsed.get("config")) : std::nullopt),
+      is_new_(::access((data_dir_ + "/id").c_str(), F_OK) != 0),
+      restores_(!backup_restore.empty()),
       words_{own_program(), "serve", "--while-used"},
       user_mark_(data_dir_, server::kUsers),
       trial_mark_(data_dir_, server::kTrial) {
@@ -47,6 +52,17 @@ NodeKeeper::~NodeKeeper() {
   if (const auto given = server::give_data_dir(data_dir_, former_owner_); !given) say(given.error().message);
 }
 
+// Empty: the next start will find the data directory, as far as anything tells. One that has outlasted a run will do so again.
+std::string NodeKeeper::why_ephemeral() const {
+  struct statfs volume {};
+  std::filesystem::path folder = data_dir_;
+  while (::statfs(folder.c_str(), &volume) != 0 && folder.has_relative_path()) folder = folder.parent_path();
+  const auto type = static_cast<std::uint32_t>(volume.f_type);
+  if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return "is in memory";
+  if (is_new_ && type == OVERLAYFS_SUPER_MAGIC) return "is new, and on no volume of this container";
+  return is_new_ && restores_ ? "began with backup_restore in this run" : "";
+}
+
 // An entry point may have changed the owner while the node ran as root, so some files can still be root's.
 base::Result<pid_t> NodeKeeper::start() {
   const std::optional<base::FileOwner> user = heir_ ? heir_ : user_for_root(data_dir_);
@@ -55,7 +71,9 @@ base::Result<pid_t> NodeKeeper::start() {
   // A node on a full disk must start without the mark.
   if (is_on_trial_ && ::access(server::saved_settings_path(data_dir_).c_str(), F_OK) == 0)
     static_cast<void>(trial_mark_.set());
-  return start_child(Role::kNode, words_, own_environment(), user);
+  std::vector<std::string> environment = own_environment();
+  if (!why_ephemeral().empty()) environment.push_back(std::string(server::kEphemeralVariable) + "=1");
+  return start_child(Role::kNode, words_, environment, user);
 }
 
 void NodeKeeper::end_trial() {
@@ -66,7 +84,10 @@ void NodeKeeper::end_trial() {
 // Empty: nothing is against it.
 std::string NodeKeeper::why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const {
   if (pid_ == 0 || (user_ != 0 && owner != user.user)) return "run the program as the user of " + data_dir_;
-  if (const std::string folder = place.substr(0, place.rfind('/')); !base::may_write(user, folder))
+  std::string folder = place.substr(0, place.rfind('/'));
+  while (folder.rfind('/') > 0 && !folder.empty() && ::access(folder.c_str(), F_OK) != 0)
+    folder.resize(folder.rfind('/'));
+  if (!base::may_write(user, folder))
     return "the new user may not write to " + folder + "; give it that folder with chown " + std::to_string(user.user) +
            " " + base::shell_word(folder);
   const base::Status may = server::may_give_data_dir(data_dir_, user);
@@ -145,10 +166,20 @@ std::optional<int> NodeKeeper::ended(int status) {
   return has_answered_ ? std::nullopt : std::optional(code);
 }
 
-// SIGCHLD is blocked.
+// A scheduler repeats a job that has failed, so only a sure loss may change the exit code.
 bool NodeKeeper::stop() {
   const pid_t pid = std::exchange(pid_, 0);
-  if (pid == 0) return true;
+  if (pid == 0 || end_child(pid)) return true;
+  const std::string why = why_ephemeral();
+  say(why.empty() ? "only the stop of the node has failed. All committed writes are in " + data_dir_ +
+                        "; keep that folder, and do not repeat them"
+                  : "the stop of the node has failed, and the newest writes may be only in " + data_dir_ + ", which " +
+                        why + "; they are lost with it");
+  return why.empty();
+}
+
+// SIGCHLD is blocked.
+bool NodeKeeper::end_child(pid_t pid) {
   const sigset_t child = signal_set({SIGCHLD});
   const timespec pause{0, 100'000'000};
   int status = 0;

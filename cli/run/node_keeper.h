@@ -6,12 +6,14 @@
 
 #include <sys/types.h>
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "server/mark.h"
 
@@ -19,7 +21,7 @@ namespace cli {
 
 class NodeKeeper {
  public:
-  NodeKeeper(const Parsed& parsed, std::string data_dir);
+  NodeKeeper(const Parsed& parsed, std::string data_dir, const std::string& backup_restore = {});
   ~NodeKeeper();
   NodeKeeper(const NodeKeeper&) = delete;
   NodeKeeper& operator=(const NodeKeeper&) = delete;
@@ -36,16 +38,20 @@ class NodeKeeper {
   // The program has run for a while, so a new node may vote.
   void end_trial();
   [[nodiscard]] pid_t pid() const { return pid_; }  // 0: it has no child
-  // Stops the child, if there is one. False: its stop has failed, and standard error says why.
+  // Stops the child, if there is one. False: its stop has failed, and the next start will not find the data. Standard error says why.
   bool stop();
 
  private:
   bool waits_for_service(base::Micros now);
   base::Result<pid_t> start();
+  bool end_child(pid_t pid);
+  [[nodiscard]] std::string why_ephemeral() const;
   [[nodiscard]] std::string why_not_given(base::FileOwner user, uid_t owner, const std::string& place) const;
 
   const std::string data_dir_;
   const std::optional<std::string> config_;  // of -c
+  const bool is_new_;                        // the data directory had no node before this launcher
+  const bool restores_;                      // by backup_restore
   std::vector<std::string> words_;
   server::Mark user_mark_;
   server::Mark trial_mark_;
@@ -60,5 +66,27 @@ class NodeKeeper {
   base::Micros pause_ = 0;
   base::Micros say_at_ = 0;  // why it waits
 };
+
+// A service may take the node over at any time, and no process answers meanwhile. The former owner has 20 s to stop.
+inline constexpr base::Micros kNodeRestartMax = 30 * base::kSecond;
+
+// Runs `step` again while it fails for want of a node, so it must be repeatable. `pause` waits a moment; false: give up.
+template <typename Step>
+auto across_restart(const Step& step, const std::function<bool()>& pause) {
+  using base::Code;
+  const base::Micros end = base::now() + kNodeRestartMax;
+  bool has_restarted = false;
+  for (bool is_first = true;; is_first = false) {
+    auto result = step();
+    if (result) return result;
+    const Code code = result.error().code;
+    const bool lacks_node = code == Code::kNotStarted || code == Code::kStopped || code == Code::kUnknownOutcome;
+    has_restarted = has_restarted || lacks_node;
+    // A node that closes the connection causes a timeout too, and a new one needs a moment for its quorum.
+    const bool may_pass = (code == Code::kTimeout && (is_first || has_restarted)) ||
+                          (has_restarted && (code == Code::kNoQuorum || code == Code::kWaitingForNodes));
+    if (!(lacks_node || may_pass) || base::now() >= end || !pause()) return result;
+  }
+}
 
 }  // namespace cli

@@ -49,14 +49,29 @@ base::Status make_folder(const std::filesystem::path& folder) {
   return {};
 }
 
+// A program may create an empty journal to give it a mode. No SQLite writes one beside a placeholder, but a deployment may bring one.
+bool is_journal_in_use(const std::string& journal, const std::string& place) {
+  const AtPath found = vfs::look_at(place);
+  return found == AtPath::kOther || (found != AtPath::kPlaceholder && vfs::look_at(journal) != AtPath::kEmpty);
+}
+
+// rsync writes `.app.db.XXXXXX`, and renames that file.
+bool is_temporary_of(const std::filesystem::path& copy, const std::filesystem::path& place) {
+  const std::string name = copy.filename();
+  const std::string prefix = "." + place.filename().string() + ".";
+  return name.starts_with(prefix) && name.size() == prefix.size() + std::string_view("XXXXXX").size();
+}
+
 }  // namespace
 
-PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir)
+PathGuard::PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir,
+                     std::function<void()> kill_program)
     : paths_(std::move(paths)),
       data_dir_(std::move(data_dir)),
       options_(config_option(parsed)),
       imports_(parsed.has("import")),
       allows_reset_(parsed.has("allow-reset")),
+      kill_program_(std::move(kill_program)),
       events_(::inotify_init1(IN_NONBLOCK | IN_CLOEXEC)) {}
 
 // --- which files are due --------------------------------------------------------------------------------------------------
@@ -118,7 +133,7 @@ std::vector<PathGuard::Guarded*> PathGuard::guarded_among(const Names& names) {
 void PathGuard::finish_check(Guarded& guarded) {
   watch_folder(guarded);
   if (!guarded.mapped.is_member || guarded.is_adopting || guarded.was_changed || guarded.has_new_folder ||
-      left_missing_.contains(guarded.mapped.name) || guarded.dropped_at != 0 ||
+      left_missing_.contains(guarded.mapped.name) || guarded.dropped_at != 0 || guarded.gone_at != 0 ||
       guarded.exists != existing_.contains(guarded.mapped.name) ||
       (may_be_template(guarded) && vfs::look_at(guarded.place) == AtPath::kOther))
     due_.insert(guarded.mapped.name);
@@ -139,6 +154,38 @@ void PathGuard::watch_folder(Guarded& guarded) {
   folders_[watch] = folder;
   guarded.watch = watch;
   guarded.is_open = false;
+  if (without_folder_.erase(guarded.mapped.name) == 0) return;
+  guarded.has_placeholder = vfs::look_at(guarded.place) == AtPath::kPlaceholder;
+  guarded.written_at = base::now();
+  touched_.insert(guarded.mapped.name);
+  due_.insert(guarded.mapped.name);
+}
+
+void PathGuard::watch_new_folders() {
+  std::erase_if(without_folder_, [this](const std::string& name) { return !guarded_.contains(name); });
+  for (Guarded* const guarded : guarded_among(without_folder_)) watch_folder(*guarded);
+}
+
+// A folder that has had the placeholder may be missing between two renames of a deployment.
+base::Status PathGuard::make_folder_for(const std::string& place) {
+  Guarded* const guarded = guarded_at(place);
+  if (guarded == nullptr || guarded->has_placeholder) return {};
+  HQL_TRY(check_links(guarded->mapped, data_dir_));
+  HQL_TRY(make_folder(std::filesystem::path(place).parent_path()));
+  watch_folder(*guarded);
+  return {};
+}
+
+base::Result<std::string> PathGuard::make_folders() {
+  std::string first;
+  for (const MappedPath& mapped : paths_) {
+    const std::filesystem::path place = mapped.place();
+    const std::filesystem::path folder = mapped.is_pattern() ? place : place.parent_path();
+    if (std::error_code missing; std::filesystem::exists(folder, missing)) continue;
+    HQL_TRY(mapped.is_pattern() ? make_folder(folder) : make_folder_for(place));
+    if (std::error_code missing; first.empty() && std::filesystem::exists(folder, missing)) first = folder;
+  }
+  return first;
 }
 
 // Adds the file to `marked` if it is new here and has its placeholder.
@@ -152,12 +199,13 @@ base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& 
   std::error_code error;
   if (!guarded.place.empty() && !std::filesystem::exists(folder, error)) return {};  // a link is being switched
   HQL_TRY(check_links(mapped, data_dir_));
-  HQL_TRY(make_folder(folder));
   places_.erase(guarded.place);
   places_[place] = mapped.name;
   guarded = {.mapped = mapped, .place = place, .was_used = guarded.was_used, .written_at = base::now()};
+  const bool has_folder = std::filesystem::exists(folder, error);
+  if (!has_folder) without_folder_.insert(mapped.name);
   watch_folder(guarded);
-  if (guarded.watch < 0 && !std::exchange(lacks_watch_, true))
+  if (has_folder && guarded.watch < 0 && !std::exchange(lacks_watch_, true))
     say("cannot watch " + folder.string() + " (fs.inotify.max_user_instances, max_user_watches); " + mapped.given +
         " is checked at most twice a second, and a copy of its placeholder is not noticed");
   if (vfs::look_at(place) == AtPath::kPlaceholder) marked.push_back(&guarded);
@@ -186,8 +234,6 @@ base::Status PathGuard::follow_due() {
     return searches ? search_folders(pattern, now) : std::vector<std::string>();
   };
   HQL_ASSIGN(files, files_of(paths_, existing, known, find));
-  for (const MappedPath& mapped : paths_)
-    if (mapped.is_pattern() && guarded_.empty()) HQL_TRY(make_folder(mapped.place()));
   HQL_TRY(follow_all(files));
   if (!searches) return {};
   search_at_ = now + static_cast<base::Micros>(guarded_.size()) * kSearchPauseForFile;
@@ -216,9 +262,9 @@ base::Status PathGuard::update(const DatabaseListing& listing, base::Micros drop
       HQL_TRY(update_one(*guarded, existing_.contains(name), drop_grace));
     }
     finish_check(*guarded);
-    const bool is_gone = guarded->mapped.is_member && !guarded->exists && !guarded->is_adopting &&
-                         !guarded->was_changed && vfs::look_at(guarded->place) == AtPath::kNothing;
-    if (is_gone && places_.erase(guarded->place) != 0) guarded_.erase(name);
+    const bool is_unused = guarded->mapped.is_member && !guarded->exists && !guarded->is_adopting &&
+                           !guarded->was_changed && vfs::look_at(guarded->place) == AtPath::kNothing;
+    if (is_unused && places_.erase(guarded->place) != 0) guarded_.erase(name);
   }
   return {};
 }
@@ -229,7 +275,7 @@ base::Status PathGuard::update_one(Guarded& guarded, bool exists, base::Micros d
   if (exists) guarded.dropped_at = 0;
   if ((guarded.exists || guarded.was_ever_changed) && !exists) {
     if (guarded.dropped_at == 0) guarded.dropped_at = base::now();
-    if (base::now() < guarded.dropped_at + drop_grace && judge(guarded)) return {};
+    if (base::now() < guarded.dropped_at + drop_grace && is_intact(guarded)) return {};
     left_missing_.erase(name);
     guarded = {
         .mapped = guarded.mapped, .place = guarded.place, .had_journal = guarded.had_journal, .watch = guarded.watch};
@@ -239,6 +285,7 @@ base::Status PathGuard::update_one(Guarded& guarded, bool exists, base::Micros d
     }
   }
   HQL_TRY(check_one(guarded));
+  if (guarded.gone_at != 0) return {};
   const AtPath found = vfs::look_at(guarded.place);
   if (left_missing_.contains(name) && vfs::is_missing(found) && exists) {
     guarded.exists = true;
@@ -248,6 +295,7 @@ base::Status PathGuard::update_one(Guarded& guarded, bool exists, base::Micros d
   const bool is_template =
       may_be_template(guarded) && (found == AtPath::kOther || (found == AtPath::kEmpty && !exists));
   if (guarded.exists || is_template || (!exists && (found != AtPath::kEmpty || guarded.mapped.is_member))) return {};
+  if (found == AtPath::kNothing) HQL_TRY(make_folder_for(guarded.place));
   guarded.exists = exists;
   if (!guarded.mapped.is_member || found != AtPath::kPlaceholder)
     vfs::PathRecord(data_dir_).add_path(name, guarded.place);
@@ -307,7 +355,10 @@ void PathGuard::note_own_rename(Guarded& guarded, const std::string& spare) {
   const bool reserves = spare.starts_with(vfs::kSpareReservationPrefix);
   if (allows_reset_ && reserves) note_drop(guarded.mapped.name);
   if (allows_reset_ && spare.starts_with(vfs::kSpareResetPrefix)) forget_changes(guarded);
-  if (guarded.was_ever_changed && !spare.starts_with(vfs::kSpareRenewalPrefix)) guarded.was_put_back = true;
+  if (spare.starts_with(vfs::kSpareRenewalPrefix))
+    guarded.was_missing = false;
+  else if (guarded.was_ever_changed)
+    guarded.was_put_back = true;
   if (!reserves) guarded.has_placeholder = true;
   left_missing_.erase(guarded.mapped.name);
 }
@@ -328,10 +379,11 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
     due_.insert(guarded->mapped.name);
   }
   if (place != guarded->place) {
-    guarded->had_journal = guarded->had_journal || (event.mask & IN_CREATE) != 0;
+    if ((event.mask & IN_MODIFY) != 0 && is_journal_in_use(place, guarded->place)) guarded->had_journal = true;
     return;
   }
-  const std::uint32_t previous = std::exchange(guarded->last_event, event.mask);
+  if (guarded->has_placeholder) guarded->reads.note(event.mask, base::now());
+  if (guarded->reads.any()) unreported_.insert(guarded->mapped.name);
   if ((event.mask & (IN_MODIFY | IN_ATTRIB)) == 0) guarded->is_open = (event.mask & (IN_CREATE | IN_OPEN)) != 0;
   if (own_rename) {
     note_own_rename(*guarded, own_rename.mapped());
@@ -343,13 +395,6 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
     guarded->was_moved_away =
         (event.mask & IN_MOVED_FROM) != 0 || (guarded->was_moved_away && vfs::is_missing(vfs::look_at(place)));
     if (vfs::look_at(place) == AtPath::kNothing) guarded->was_missing = true;
-  } else if ((event.mask & IN_CLOSE_NOWRITE) != 0 && (previous & IN_ATTRIB) != 0) {
-    guarded->reads = std::max(0, guarded->reads - 2);  // the open of the excuse, and the one that it is for
-  } else if ((event.mask & IN_CLOSE_WRITE) != 0 && (previous & (IN_ATTRIB | IN_MODIFY)) != 0) {
-    guarded->reads = std::max(0, guarded->reads - 1);  // `touch`, or an overwrite
-  } else if ((event.mask & IN_OPEN) != 0 && guarded->has_placeholder && guarded->reads++ == 0) {
-    guarded->read_at = base::now();
-    unreported_.insert(guarded->mapped.name);
   }
 }
 
@@ -366,6 +411,7 @@ bool PathGuard::read_events() {
   alignas(inotify_event) std::array<char, 16384> buffer{};
   constexpr int kReadsMax = 64;  // the queue of the system, by default
   ssize_t size = 0;
+  watch_new_folders();
   for (int reads = 0; reads < kReadsMax && (size = ::read(events_.get(), buffer.data(), buffer.size())) > 0; ++reads)
     for (ssize_t at = 0; at < size;) {
       const auto& event = *reinterpret_cast<const inotify_event*>(&buffer[static_cast<std::size_t>(at)]);
@@ -376,7 +422,7 @@ bool PathGuard::read_events() {
     }
   std::erase_if(touched_, [this](const std::string& name) {
     const auto found = guarded_.find(name);
-    return found == guarded_.end() || judge(found->second);
+    return found == guarded_.end() || is_intact(found->second);
   });
   return !touched_.empty();
 }
@@ -401,7 +447,7 @@ std::optional<PathGuard::Deletion> PathGuard::next_deletion(OpenFiles open_files
 void PathGuard::forget_changes(Guarded& guarded) {
   guarded.has_placeholder = guarded.was_changed = guarded.was_ever_changed = false;
   guarded.was_missing = guarded.was_moved_away = guarded.was_put_back = false;
-  guarded.reads = 0;
+  guarded.reads = {};
 }
 
 void PathGuard::leave_missing(const std::string& database) {
@@ -424,8 +470,7 @@ base::Status PathGuard::put_back(const std::string& place) {
   if (guarded == nullptr || awaits_reset(*guarded)) return {};
   HQL_TRY(check_one(*guarded));
   if (guarded->has_placeholder) return {};
-  HQL_TRY(make_folder(std::filesystem::path(place).parent_path()));
-  watch_folder(*guarded);
+  HQL_TRY(make_folder_for(place));
   vfs::PathRecord(data_dir_).add_path(guarded->mapped.name, place);
   return vfs::put_placeholder_after_reset(place, guarded->mapped.name, data_dir_);
 }
@@ -446,10 +491,32 @@ std::string PathGuard::reset_advice(const Guarded& guarded) const {
 
 // --- verdicts -------------------------------------------------------------------------------------------------------------
 
-base::Status PathGuard::judge(const Guarded& guarded) const {
+// Whether the path lacks the placeholder that it has had, and no reset explains that. Keeps `gone_at`.
+bool PathGuard::is_gone(Guarded& guarded) {
+  const AtPath found = vfs::look_at(guarded.place);
+  const bool is_being_written = found == AtPath::kEmpty && guarded.is_open && !guarded.is_awaited;
+  const bool is_reset =
+      awaits_reset(guarded) || (left_missing_.contains(guarded.mapped.name) && vfs::is_missing(found));
+  const bool gone = (guarded.exists || guarded.was_ever_changed) && !is_being_written && !is_reset &&
+                    (vfs::is_missing(found) || vfs::is_incomplete(guarded.place)) &&
+                    guarded.mapped.place() == guarded.place;  // else the folder of a former release was removed
+  if (gone && guarded.gone_at == 0) guarded.gone_at = base::now();
+  if (gone) due_.insert(guarded.mapped.name);
+  if (!gone) guarded.gone_at = 0;
+  if (!gone) guarded.is_awaited = false;
+  return gone;
+}
+
+base::Status PathGuard::judge(Guarded& guarded) {
   if (guarded.is_adopting) return {};
   const MappedPath& mapped = guarded.mapped;
+  // The file may change between two looks, so the later ones count only if this one has found it complete, or after the wait.
+  const bool was_gone = is_gone(guarded);
+  if (was_gone && base::now() < guarded.gone_at + vfs::kCopyWaitMax && !guarded.had_journal) return {};
   const AtPath found = vfs::look_at(guarded.place);
+  if (!was_gone && found == AtPath::kOther && is_gone(guarded)) return {};
+  if (found == AtPath::kPlaceholder && guarded.was_missing && !vfs::is_original(guarded.place))
+    guarded.was_missing = false;
   const std::string replace = "hiqlite import" + options_ + " --db " + mapped.name + " --replace ";
   if ((found == AtPath::kOther && !may_be_template(guarded)) || guarded.had_journal)
     return base::make_error(
@@ -460,11 +527,10 @@ base::Status PathGuard::judge(const Guarded& guarded) const {
                                      : "adopt it with --import") +
             ". Either it was put there, or the program's SQLite was not reached; " + kCheckAdvice);
   if (awaits_reset(guarded) || (left_missing_.contains(mapped.name) && vfs::is_missing(found))) return {};
-  const bool is_gone = found == AtPath::kNothing || (found == AtPath::kEmpty && !guarded.is_open);
   // A folder that was deleted and created again has no watch yet. An original there is not the work of `tar` or `cp`.
   const bool is_back =
       guarded.was_put_back || (!allows_reset_ && guarded.was_missing && vfs::is_original(guarded.place));
-  const bool was_deleted = is_back || (is_gone && (guarded.exists || guarded.was_ever_changed));
+  const bool was_deleted = is_back || (was_gone && vfs::is_missing(found));
   // A read beside the writer would mix its events with the writer's.
   const bool may_be_foreign = guarded.was_changed && !guarded.is_open && !was_deleted && found == AtPath::kPlaceholder;
   const auto origin = may_be_foreign ? vfs::read_placeholder(guarded.place) : std::nullopt;
@@ -479,7 +545,7 @@ base::Status PathGuard::judge(const Guarded& guarded) const {
                               (origin ? "" : "; " + reset_advice(guarded)));
 }
 
-base::Status PathGuard::check_one(const Guarded& guarded) {
+base::Status PathGuard::check_one(Guarded& guarded) {
   if (judge(guarded)) return {};
   // The file may be ahead of its events: `cp` has just emptied it, or the program has just dropped and deleted it.
   // read_events() reports such a change again.
@@ -488,6 +554,7 @@ base::Status PathGuard::check_one(const Guarded& guarded) {
   if (guarded.was_changed && !was_changed) return {};
   base::Status verdict = judge(guarded);
   if (verdict || (!guarded.exists && !guarded.has_placeholder)) return verdict;
+  kill_program_();
   const std::filesystem::path folder = std::filesystem::path(guarded.place).parent_path();
   std::error_code missing;
   const bool had_folder = std::filesystem::exists(folder, missing);
@@ -508,6 +575,25 @@ base::Status PathGuard::check() {
   return {};
 }
 
+bool PathGuard::awaits_copy() {
+  const std::vector<Guarded*> due = guarded_among(due_);
+  return std::any_of(due.begin(), due.end(), [](const Guarded* guarded) { return guarded->gone_at != 0; });
+}
+
+bool PathGuard::may_open(const std::string& place) {
+  read_events();
+  Guarded* const guarded = guarded_at(place);
+  if (guarded == nullptr) return true;
+  watch_folder(*guarded);
+  guarded->is_awaited = true;
+  // No event tells of a folder that was moved away, and no listing may have had the database yet.
+  if (!allows_reset_ && !guarded->exists && guarded->has_placeholder && vfs::look_at(place) == AtPath::kNothing)
+    guarded->was_changed = guarded->was_ever_changed = guarded->was_moved_away = true;
+  if (is_intact(*guarded)) return true;
+  due_.insert(guarded->mapped.name);
+  return false;
+}
+
 // --- backups by file copy ---------------------------------------------------------------------------------------------------
 
 std::string PathGuard::backup_advice(const Guarded& guarded) const {
@@ -517,10 +603,10 @@ std::string PathGuard::backup_advice(const Guarded& guarded) const {
 void PathGuard::note_copy(const std::string& place) {
   const auto origin = vfs::look_at(place) == AtPath::kPlaceholder ? vfs::read_placeholder(place) : std::nullopt;
   const auto found = origin ? guarded_.find(origin->database) : guarded_.end();
-  if (found == guarded_.end()) return;
+  if (found == guarded_.end() || is_temporary_of(place, found->second.place)) return;
   if (std::filesystem::path(place).parent_path() == std::filesystem::path(found->second.place).parent_path())
     copies_.insert(place);
-  found->second.reads = std::max(0, found->second.reads - 1);
+  found->second.reads.forgive(1);
   say(place + " has no data: it is a copy of " + found->second.mapped.given + ", which is only a placeholder. " +
       backup_advice(found->second));
 }
@@ -533,7 +619,7 @@ void PathGuard::report_replacements() {
     watch_folder(guarded);
     if (guarded.is_open || (!guarded.was_changed && !guarded.has_new_folder)) continue;
     const AtPath found = vfs::look_at(guarded.place);
-    if ((found != AtPath::kPlaceholder && found != AtPath::kReserved) || !judge(guarded)) continue;
+    if ((found != AtPath::kPlaceholder && found != AtPath::kReserved) || !is_intact(guarded)) continue;
     guarded.was_changed = false;
     guarded.was_missing = false;
     guarded.was_moved_away = false;
@@ -565,6 +651,13 @@ void PathGuard::report_node_files(base::Micros pause) {
   if (count > 0) node_reported_at_ = base::now();
 }
 
+bool PathGuard::awaits_excuse(base::Micros until) {
+  const std::vector<Guarded*> read = guarded_among(unreported_);
+  return std::any_of(read.begin(), read.end(), [until](const Guarded* guarded) {
+    return guarded->reads.any() && guarded->reads.since() > until;
+  });
+}
+
 void PathGuard::report_reads(base::Micros until, base::Micros pause) {
   report_replacements();
   report_node_files(pause);
@@ -572,14 +665,15 @@ void PathGuard::report_reads(base::Micros until, base::Micros pause) {
   int count = 0;
   for (Guarded* const each : guarded_among(std::exchange(unreported_, {}))) {
     Guarded& guarded = *each;
-    if (guarded.read_at <= until && guarded.reads > 0 && count < kReportsMax) {
+    const bool is_due = guarded.reads.any() && guarded.reads.since() <= until;
+    if (is_due && count < kReportsMax) {
       const vfs::FolderLock lock = vfs::lock_reads(guarded.place);  // the excuse of another launcher may be on its way
       read_events();
     }
-    if (guarded.read_at <= until && std::exchange(guarded.reads, 0) > 0 && ++count <= kReportsMax)
+    if (is_due && guarded.reads.since() <= until && std::exchange(guarded.reads, {}).any() && ++count <= kReportsMax)
       say(guarded.mapped.given + " was read as a plain file, but it is only a placeholder. " + backup_advice(guarded) +
           ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice);
-    if (guarded.reads > 0 || guarded.node_file.has_report()) unreported_.insert(guarded.mapped.name);
+    if (guarded.reads.any() || guarded.node_file.has_report()) unreported_.insert(guarded.mapped.name);
   }
   if (count > 0) reported_at_ = base::now();
   if (count > kReportsMax) say(std::to_string(count - kReportsMax) + " more placeholders were read as plain files");

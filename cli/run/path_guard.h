@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -17,12 +18,15 @@
 #include "cli/run/descriptor.h"
 #include "cli/run/mapped_path.h"
 #include "cli/run/node_file_use.h"
+#include "cli/run/placeholder_reads.h"
 
 namespace cli {
 
 class PathGuard {
  public:
-  PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir);
+  // `kill_program`: called before a deleted placeholder is put back, so that the program never opens its old data.
+  PathGuard(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir,
+            std::function<void()> kill_program);
 
   [[nodiscard]] int fd() const { return events_.get(); }  // readable: call read_events()
   // `listing`: complete, or since the last one. Follows switched links, and finds the new files of patterns.
@@ -30,11 +34,20 @@ class PathGuard {
   base::Status update(const DatabaseListing& listing, base::Micros drop_grace);
   // The next update() looks at every file, and searches the folders.
   void make_all_due();
-  // True: something is wrong, unless a database was dropped. So call update(), or check() if the node does not answer.
+  // True: something may be wrong, unless a database was dropped. So call update(), or check() if the node does not answer.
   bool read_events();
   // kRefused: a plain file has appeared, or a placeholder was deleted, emptied or replaced by that of another database.
-  // A missing placeholder is back. The program must not go on.
+  // A missing placeholder is back. The program must not go on. A deletion counts when no copy has followed within vfs::kCopyWaitMax.
   base::Status check();
+  // Whether update() has yet to tell a deletion from a deployment.
+  [[nodiscard]] bool awaits_copy();
+  // For a process that waits to open `place`. False: ask again, unless update() or check() fails meanwhile.
+  bool may_open(const std::string& place);
+
+  // A folder is created only when a file needs it, because an installer may want to create it itself. Errors: those of check_links(); kIo.
+  base::Status make_folder_for(const std::string& place);
+  // The same for all single files and patterns. Returns the first folder that was missing, or "".
+  base::Result<std::string> make_folders();
 
   // A SQLite of the program is about to open `place`. Returns the file if it is a template that must be adopted first. Errors: those of update().
   base::Result<std::optional<MappedPath>> note_use(const std::string& place);
@@ -43,6 +56,8 @@ class PathGuard {
   // After note_use() or take_templates() has returned the file, and whether or not it was adopted.
   void end_adoption(const MappedPath& mapped);
 
+  // Whether the read of a placeholder may still get its excuse after `until`.
+  [[nodiscard]] bool awaits_excuse(base::Micros until);
   // Says which placeholders were read as files before `until`, unless it has said so within the last `pause`.
   // Likewise for the node's own files, also when they were deleted. Always says which placeholders were replaced by their copies.
   void report_reads(base::Micros until, base::Micros pause);
@@ -78,15 +93,15 @@ class PathGuard {
     bool was_moved_away = false;    // by the last change
     bool has_new_folder = false;    // another folder has taken the path of the watched one
     bool is_open = false;           // by anybody; `cp` empties a file before it writes
-    bool had_journal = false;       // SQLite has created a -journal or -wal beside it
+    bool is_awaited = false;        // by a process of the program, while it is incomplete
+    bool had_journal = false;       // a SQLite that was not reached has written a -journal or -wal beside it
     bool was_used = false;          // by a SQLite of the program
     bool is_adopting = false;
     base::Micros searched_at = 0;  // the last search of the folders that has found it
     base::Micros written_at = 0;
     base::Micros dropped_at = 0;  // the first update() without the database
-    int reads = 0;                // without a vfs::excuse_read()
-    base::Micros read_at = 0;
-    std::uint32_t last_event = 0;
+    base::Micros gone_at = 0;     // the first look without its placeholder; 0: nothing is undecided
+    PlaceholderReads reads = {};
     int watch = -1;
     NodeFileUse node_file = {};
   };
@@ -97,6 +112,7 @@ class PathGuard {
   base::Status follow_due();
   void finish_check(Guarded& guarded);
   void watch_folder(Guarded& guarded);
+  void watch_new_folders();
   base::Status follow(const MappedPath& mapped, std::vector<Guarded*>& marked);
   base::Status follow_all(const std::vector<MappedPath>& files);
   base::Status update_one(Guarded& guarded, bool exists, base::Micros drop_grace);
@@ -105,8 +121,10 @@ class PathGuard {
   [[nodiscard]] std::string reset_advice(const Guarded& guarded) const;
   void forget_changes(Guarded& guarded);
   void note_own_rename(Guarded& guarded, const std::string& spare);
-  [[nodiscard]] base::Status judge(const Guarded& guarded) const;
-  base::Status check_one(const Guarded& guarded);
+  bool is_gone(Guarded& guarded);
+  base::Status judge(Guarded& guarded);
+  bool is_intact(Guarded& guarded) { return judge(guarded) && guarded.gone_at == 0; }
+  base::Status check_one(Guarded& guarded);
   std::vector<Guarded*> guarded_among(const Names& names);
   Guarded* guarded_at(const std::string& place);
   void note_event(const inotify_event& event, const std::string& place);
@@ -121,6 +139,7 @@ class PathGuard {
   const std::string options_;
   const bool imports_;
   const bool allows_reset_;
+  const std::function<void()> kill_program_;
   const Descriptor events_;
   std::map<std::string, Guarded> guarded_;     // by database
   std::map<std::string, std::string> places_;  // the database of each place
@@ -128,6 +147,7 @@ class PathGuard {
   Names existing_;                             // as of the last listing
   Names due_;                                  // for the next update()
   Names left_missing_;                         // see leave_missing()
+  Names without_folder_;                       // which the program may create
   Names unreported_;                           // with reads, or with a use of the node's file
   std::string last_in_turn_;                   // of make_next_due()
   base::Micros search_at_ = 0;

@@ -75,7 +75,7 @@ std::vector<Note> ProgramNotes::take() {
                      static_cast<int>(std::strtol(fields[kNoteVersion].c_str(), nullptr, 10)),
                      fields[kNoteProblem],
                      fields[kNotePath],
-                     !fields[kNoteReset].empty(),
+                     fields[kNoteWait],
                      {peer.uid, peer.gid},
                      std::move(connection)});
   }

@@ -17,7 +17,7 @@ struct Note {
   int version = 0;
   std::string problem;
   std::string path;
-  bool awaits_reset = false;
+  std::string wait;        // kNoteWait
   base::FileOwner user{};  // of the process
   Descriptor connection;   // the process may wait until this is closed
 };

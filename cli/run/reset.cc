@@ -16,6 +16,7 @@
 #include "base/text/quoting.h"
 #include "cli/host.h"
 #include "cli/run/child.h"
+#include "cli/run/node_keeper.h"
 #include "client/client.h"
 #include "exec/connection.h"
 #include "server/audit/record.h"
@@ -92,8 +93,13 @@ bool lacks_placeholder(const std::string& place) { return vfs::is_missing(vfs::l
 
 }  // namespace
 
-Resetter::Resetter(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir, PathGuard& guard)
-    : is_allowed_(parsed.has("allow-reset")), paths_(std::move(paths)), data_dir_(std::move(data_dir)), guard_(guard) {}
+Resetter::Resetter(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir, PathGuard& guard,
+                   std::function<bool()> pause)
+    : is_allowed_(parsed.has("allow-reset")),
+      paths_(std::move(paths)),
+      data_dir_(std::move(data_dir)),
+      guard_(guard),
+      pause_(std::move(pause)) {}
 
 // Whoever has made such a copy takes it for a backup. Empty: there is none.
 std::string Resetter::copy_beside(const MappedPath& mapped) const {
@@ -133,7 +139,7 @@ base::Status Resetter::start(Names& existing) {
   std::erase_if(files,
                 [&](const MappedPath& each) { return !existing.contains(each.name) || !lacks_placeholder(each.path); });
   if (files.empty()) return {};
-  HQL_ASSIGN(states, database_states(data_dir_));
+  HQL_ASSIGN(states, across_restart([&] { return database_states(data_dir_); }, pause_));
   const vfs::PathRecord record(data_dir_);
   for (const MappedPath& mapped : files) {
     const auto state = states.find(mapped.name);
@@ -142,7 +148,7 @@ base::Status Resetter::start(Names& existing) {
       existing.erase(mapped.name);
     } else if (!folder.empty() && record.was_left_in({{mapped.name, mapped.place()}, folder + state->second.version}) &&
                copy_beside(mapped).empty()) {
-      HQL_TRY(drop_database(data_dir_, mapped.name));
+      HQL_TRY(across_restart([&] { return drop_database(data_dir_, mapped.name); }, pause_));
       existing.erase(mapped.name);
       say(mapped.given + " was deleted or emptied after the last run; the database " + mapped.name +
           " was reset on all nodes");
@@ -168,7 +174,8 @@ base::Status Resetter::reset(const MappedPath& mapped) {
                                 " is only a copy of its placeholder, and no backup. To allow the reset: rm " +
                                 base::shell_word(copy));
   }
-  if (const auto emptied = empty_database(data_dir_, mapped.name, lock_); !emptied)
+  if (const auto emptied = across_restart([&] { return empty_database(data_dir_, mapped.name, lock_); }, pause_);
+      !emptied)
     return base::Error{
         emptied.error().code,
         change + ", but the reset of the database " + mapped.name + " has failed: " + emptied.error().message,
@@ -192,7 +199,7 @@ base::Status Resetter::reset_all(PathGuard::OpenFiles open_files) {
       ::poll(nullptr, 0, kLookEveryMs);
       continue;
     }
-    HQL_ASSIGN(exists, database_exists(data_dir_, name));
+    HQL_ASSIGN(exists, across_restart([&] { return database_exists(data_dir_, name); }, pause_));
     if (!exists) guard_.note_drop(name);
     if (exists && is_due && lacks_placeholder(deletion->mapped.place())) HQL_TRY(reset(deletion->mapped));
   }
@@ -213,7 +220,8 @@ base::Status Resetter::prepare_use(const std::string& place) {
   HQL_TRY(check_turn(turn, data_dir_));
   HQL_TRY(reset_all(PathGuard::OpenFiles::kInclude));
   // Without an answer the open asks the node itself, and reports why there is none.
-  const auto exists = database_exists(data_dir_, mapped->name);
+  const std::string& name = mapped->name;
+  const auto exists = across_restart([&] { return database_exists(data_dir_, name); }, pause_);
   return exists && *exists ? guard_.put_back(place) : base::ok();
 }
 
@@ -223,12 +231,13 @@ base::Status Resetter::finish() {
   HQL_TRY(check_turn(turn, data_dir_));
   HQL_TRY(reset_all(PathGuard::OpenFiles::kInclude));
   // Without a quorum an emptied database stays empty, and the next start resets nothing.
-  const auto states = database_states(data_dir_);
+  const auto states = across_restart([&] { return database_states(data_dir_); }, pause_);
   if (!states) return {};
-  for (const auto& [name, mapped] : std::exchange(emptied_, {})) {
+  for (const auto& each : std::exchange(emptied_, {})) {
+    const auto& [name, mapped] = each;
     const auto state = states->find(name);
     if (state == states->end() || state->second.has_tables || !lacks_placeholder(mapped.path)) continue;
-    HQL_TRY(drop_database(data_dir_, name));
+    HQL_TRY(across_restart([&] { return drop_database(data_dir_, each.first); }, pause_));
     guard_.note_drop(name);
   }
   std::vector<vfs::PathRecord::Left> left;

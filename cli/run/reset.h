@@ -2,6 +2,7 @@
 // Main thread. The methods wait for the node, for other launchers, and for the copy of a placeholder that may be on its way.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -15,7 +16,9 @@ namespace cli {
 
 class Resetter {
  public:
-  Resetter(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir, PathGuard& guard);
+  // `pause`: as for across_restart().
+  Resetter(const Parsed& parsed, std::vector<MappedPath> paths, std::string data_dir, PathGuard& guard,
+           std::function<bool()> pause);
 
   // Before the first update of the guard. Drops the databases whose placeholders were deleted since the last run, and takes them out of
   // `existing`. After an error of this or another method, the program must not run.
@@ -39,6 +42,7 @@ class Resetter {
   const std::vector<MappedPath> paths_;
   const std::string data_dir_;
   PathGuard& guard_;
+  const std::function<bool()> pause_;
   const ClusterLock* lock_ = nullptr;
   std::map<std::string, MappedPath> emptied_;  // by database, since the last finish()
 };

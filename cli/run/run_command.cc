@@ -1,4 +1,5 @@
 // hiqlite run: the steps from the command line to the end of the program (ARCHITECTURE 9, "Unmodified programs").
+#include <poll.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -6,7 +7,6 @@
 #include <cerrno>
 #include <cstdlib>
 #include <filesystem>
-#include <list>
 #include <system_error>
 
 #include "base/os/posix_env.h"
@@ -100,11 +100,11 @@ class Launch {
     return Ending{kFailed};
   }
 
-  // A failed stop of the launcher's own node is no clean end, however the program has ended.
+  // A stop of the launcher's own node that loses writes is no clean end, however the program has ended.
   Ending run_and_stop() {
     const Ending ended = run();
     supervisor_.ready_check().reach(ReadyCheck::Stage::kStopping);
-    marks_.clear();
+    supervisor_.clear_marks();
     return supervisor_.stop_node() || (ended.code != 0 && supervisor_.stop_signal() == 0) ? ended : Ending{kFailed};
   }
 
@@ -114,6 +114,9 @@ class Launch {
     for (base::Micros pause = kRestartPauseMin;; pause = std::min(2 * pause, kRestartPauseMax)) {
       const base::Micros began = base::now();
       const Ending ended = attempt();
+      if (ended.code != 0 && !supervisor_.ending() && supervisor_.stop_signal() == 0)
+        if (const std::string folder = supervisor_.make_folders(); !folder.empty())
+          say(what + " has failed, and may have needed the folder " + folder + " before its first open. It exists now");
       if (ended.code == 0 || !parsed_.has("restart") || supervisor_.ending() || supervisor_.stop_signal() != 0)
         return ended;
       if (base::now() - began > kRestartPauseMax) pause = kRestartPauseMin;
@@ -131,10 +134,11 @@ class Launch {
     supervisor_.ready_check().reach(ReadyCheck::Stage::kProgram);
     const std::string name = parsed_.get("singleton");
     if (!name.empty())
-      return run_exclusive(
-          kSingletonLock + name, kSingletonLock + name,
-          "standing by: " + name + " runs elsewhere, or its last lease has not ended, or there is no quorum",
-          parsed_.words);
+      return run_exclusive(kSingletonLock + name, kSingletonLock + name,
+                           "standing by: " + name +
+                               " runs elsewhere, or its last lease has not ended, or there is no quorum. Each election "
+                               "restarts that lease",
+                           parsed_.words);
     const std::optional<Ending> ended = run_reached(parsed_.words, nullptr);
     return ended ? *ended : *supervisor_.ending();
   }
@@ -313,16 +317,27 @@ class Launch {
     return import_files(*files);
   }
 
+  // In the middle of a deployment, another launcher would take a placeholder from this one for the proof of a deletion.
+  void await_copies(const std::vector<MappedPath>& files, const Names& existing) const {
+    constexpr int kLookEveryMs = 10;
+    const base::Micros end = base::now() + vfs::kCopyWaitMax;
+    for (const MappedPath& mapped : files)
+      while (existing.contains(mapped.name) && vfs::is_incomplete(mapped.path) && base::now() < end &&
+             server::is_marked(data_dir_, mapped.mark()) &&
+             vfs::PathRecord(data_dir_).has_path(mapped.name, mapped.place()))
+        ::poll(nullptr, 0, kLookEveryMs);
+  }
+
   bool prepare_paths() {
     const StartRules rules{!parsed_.has("no-create"), parsed_.has("import") ? base::now() + kOtherImportsWait : 0};
     if (parsed_.has("import") && !import_at_start()) return false;
     const auto existing = supervisor_.await_quorum(
         [data_dir = data_dir_, paths = paths_, rules] { return ready_to_start(data_dir, paths, rules); });
     if (!existing) return false;
-    for (const MappedPath& mapped : paths_)
-      if (!succeeds(marks_.emplace_back(data_dir_, mapped.mark()).set())) return false;
     const auto files = files_of(paths_, *existing);
     if (!files) return succeeds(files.error());
+    if (!parsed_.has("allow-reset")) await_copies(*files, *existing);
+    if (!succeeds(supervisor_.set_marks())) return false;
     for (const MappedPath& mapped : *files)
       if (!succeeds(with_node(
               [&] { return check_placeholder(parsed_, mapped, data_dir_, existing->contains(mapped.name)); })))
@@ -336,6 +351,8 @@ class Launch {
                     : ", unless the program copies a template there") +
             ". To wait for the file of another machine, give --no-create");
     supervisor_.guard_paths(*existing);
+    // The mount needs a file to cover, and a template is copied before any open.
+    if (!supervisor_.ending() && (mount_ || parsed_.has("import"))) supervisor_.make_folders();
     return !supervisor_.ending();
   }
 
@@ -350,7 +367,6 @@ class Launch {
   const std::optional<MountSettings> mount_;  // nothing: the library is preloaded
   bool runs_init_ = false;
   Supervisor supervisor_;
-  std::list<server::Mark> marks_;
 };
 
 base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const std::vector<MappedPath>& paths) {

@@ -13,6 +13,7 @@
 
 #include "base/os/posix_env.h"
 #include "cli/node_files.h"
+#include "ext/preload/settings.h"
 
 namespace cli {
 namespace {
@@ -40,9 +41,9 @@ Supervisor::Supervisor(const Parsed& parsed, const node::Config& config, const s
       is_pod_(config.in_stateful_set()),
       restarts_(parsed.has("restart")),
       signals_(take_over_signals()),
-      node_(parsed, data_dir),
-      guard_(parsed, paths, data_dir),
-      resetter_(parsed, paths, data_dir, guard_),
+      node_(parsed, data_dir, config.backup_restore),
+      guard_(parsed, paths, data_dir, [this] { kill_descendants({node_.pid()}); }),
+      resetter_(parsed, paths, data_dir, guard_, [this] { return pause_for_node(); }),
       distant_reads_(parsed, data_dir),
       asker_(base::ThreadLane::start("hql-ask")) {}
 
@@ -163,6 +164,14 @@ void Supervisor::turn(base::Micros patience, int notes_fd) {
   if (!ending_ && guards_) turn_guard();
 }
 
+// A turn without the guard, whose step is waiting.
+bool Supervisor::pause_for_node() {
+  const bool guards = std::exchange(guards_, false);
+  turn(kTick);
+  guards_ = guards;
+  return !ending_ && stop_signal_ == 0;
+}
+
 std::optional<Names> Supervisor::await_quorum(const Question& question) {
   base::Micros said_at = base::now();
   std::string said;
@@ -197,6 +206,17 @@ void Supervisor::guard_paths(Names existing) {
   guards_ = true;
 }
 
+std::string Supervisor::make_folders() {
+  const auto first = guard_.make_folders();
+  if (!first) check(first.error());
+  return first ? *first : "";
+}
+
+base::Status Supervisor::set_marks() {
+  for (const MappedPath& mapped : paths_) HQL_TRY(marks_.emplace_back(data_dir_, mapped.mark()).set());
+  return {};
+}
+
 void Supervisor::await_lock(const ClusterLock& lock, const std::string& waiting) {
   const base::Micros begin = base::now();
   for (bool has_said = false; !ending_ && !lock.is_lost() && !lock.is_held();) {
@@ -214,10 +234,13 @@ void Supervisor::adopt(const MappedPath& mapped) {
 
 // The process of a note may wait for its end.
 void Supervisor::serve_program(base::Micros quiet_since) {
-  for (const Note& note : notes_.take()) {
+  for (Note& note : notes_.take()) {
     if (ending_ || !note.problem.empty()) continue;
+    if (note.wait == WAIT_FOR_FOLDERS) make_folders();
+    // The program may have dropped this database and deleted its file a moment ago.
+    if (note.wait == WAIT_FOR_PATH && guard_.read_events()) update_guard(list_databases(data_dir_, paths_, cursor_));
     const auto mapped = file_at(paths_, note.path);
-    if (mapped && *mapped && node_.give_to(note.user, note.path)) {
+    if (mapped && *mapped && note.wait.empty() && node_.give_to(note.user, note.path)) {
       reap();  // the stop of the node has taken SIGCHLD
       holds_program_ = true;
       await_quorum();
@@ -226,19 +249,21 @@ void Supervisor::serve_program(base::Micros quiet_since) {
     const auto adoptable = guard_.note_use(note.path);
     if (!adoptable) check(adoptable.error());
     if (adoptable && *adoptable) adopt(**adoptable);
-    if (note.awaits_reset && !ending_) check(resetter_.prepare_use(note.path));
+    if (note.wait == WAIT_FOR_RESET && !ending_) check(resetter_.prepare_use(note.path));
+    if (note.wait == WAIT_FOR_PATH && !ending_) check(guard_.make_folder_for(note.path));
+    if (!note.wait.empty()) held_.push_back(std::move(note));
   }
+  std::erase_if(held_, [this](const Note& note) { return ending_ || guard_.may_open(note.path); });
   for (const MappedPath& mapped : guard_.take_templates(quiet_since)) adopt(mapped);
 }
 
 // The watchdog ends the process in time. The launcher does that too, in case the watchdog is stopped or killed.
 void Supervisor::wait_for(Child& child, const ClusterLock* lock) {
   const bool is_program = guards_ && running_.size() == 1;
-  const auto time_left = [lock] {
-    return lock != nullptr ? lock->time_left() - lock->timer().margins().kill / 2 : kTick;
-  };
+  const auto time_left = [lock] { return lock != nullptr ? lock->time_left() - lock->timer().margins().kill : kTick; };
   while (child.pid != 0 && !ending_ && time_left() > 0) {
     const bool is_usable = lock == nullptr || lock->is_held();
+    if (!is_usable) ::kill(child.pid, SIGCONT);  // the watchdog, whose SIGTERM is due
     if (is_program) ready_check_.set_process(is_usable ? ReadyCheck::Process::kRuns : ReadyCheck::Process::kAbsent);
     if (is_program) distant_reads_.tick(*asker_);
     turn(std::clamp<base::Micros>(time_left(), 0, kTick), is_program ? notes_.fd() : -1);
@@ -259,9 +284,16 @@ void Supervisor::look_again() {
     if (const auto existing = existing_of(data_dir_, paths_)) guard_paths(*existing);
   if (!ending_) turn_guard();
   if (!ending_) serve_program(base::now());
+  while (!ending_ && guard_.awaits_copy()) turn(kTick);
+  held_.clear();
+  // The sqlite3 shell of another launcher reads the placeholder first, and excuses that later.
+  while (!ending_ && guard_.awaits_excuse(base::now() - kSayAfter) &&
+         std::any_of(marks_.begin(), marks_.end(), std::mem_fn(&server::Mark::is_shared)))
+    turn(kTick);
+  const base::Micros excused_until = base::now();
   if (!ending_) check(resetter_.finish());
   answer_ = nullptr;  // it may be older than a drop of that step
-  guard_.report_reads(base::now(), 0);
+  guard_.report_reads(excused_until, 0);
   if (!ending_ && stop_signal_ == 0) distant_reads_.finish();
 }
 

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <functional>
+#include <list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -21,6 +22,7 @@
 #include "cli/run/path_guard.h"
 #include "cli/run/program_notes.h"
 #include "cli/run/reset.h"
+#include "server/mark.h"
 
 namespace cli {
 
@@ -44,6 +46,11 @@ class Supervisor {
   std::optional<Names> await_quorum(const Question& question = {});
   // From now on the paths are guarded. `existing`: from await_quorum().
   void guard_paths(Names existing);
+  // Creates the folders of the guarded paths. Returns the first that was missing, or "".
+  std::string make_folders();
+  // Tells other commands that this launcher uses its paths. Errors: those of server::Mark::set().
+  base::Status set_marks();
+  void clear_marks() { marks_.clear(); }
   // Waits until a process may run under the lock, or it is lost. Says `waiting` if that takes long.
   void await_lock(const ClusterLock& lock, const std::string& waiting);
   // Runs a process to its end. Nothing: the launcher must end, or the process was stopped because `lock` was not confirmed.
@@ -76,6 +83,7 @@ class Supervisor {
   void turn_guard();
   void check_same_node();
   void watch_membership(const base::Status& answer);
+  bool pause_for_node();
   void take_signals();
   void reap();
   void check(const base::Status& status);
@@ -94,6 +102,8 @@ class Supervisor {
   PathGuard guard_;
   Resetter resetter_;
   ProgramNotes notes_;
+  std::vector<Note> held_;  // their processes wait for the guard
+  std::list<server::Mark> marks_;
   DistantReads distant_reads_;
   ReadyCheck ready_check_;
   bool guards_ = false;

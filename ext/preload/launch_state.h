@@ -19,4 +19,7 @@ __attribute__((visibility("default"))) int hiqlite_launch_state(void);
 // Returns whether the launcher has --allow-reset. If so, and `path` is not null, it waits until the launcher has dealt with that missing or
 // empty file. vfs/mapped/mapped_open.cc calls it.
 __attribute__((visibility("default"))) int hiqlite_ask_for_reset(const char* path);
+// Waits until the launcher lets this process open the mapped `path`, for `timeout_ms` at most; 0: without a limit. After a deletion the
+// launcher kills the process instead. vfs/mapped/mapped_open.cc calls it.
+__attribute__((visibility("default"))) void hiqlite_await_path(const char* path, int timeout_ms);
 #endif

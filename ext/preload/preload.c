@@ -157,5 +157,9 @@ __attribute__((visibility("default"))) void* dlopen(const char* name, int flags)
 __attribute__((constructor)) static void begin(void) {
   if (!read_settings() || !guard_stand_ins_for_fork()) return;
   atomic_store(&is_active, 1);
+  // sqlite-jdbc looks for the folder before it loads its SQLite, and an entry point gives the folder to its user first.
+  static const char* const kNeedFolders[] = {"java", "chown", "chgrp", "chmod"};
+  for (size_t at = 0; at < sizeof kNeedFolders / sizeof *kNeedFolders; ++at)
+    if (strcmp(program_invocation_short_name, kNeedFolders[at]) == 0) await_folders();
   find_copies();
 }

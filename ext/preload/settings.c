@@ -5,6 +5,8 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <limits.h>
+#include <poll.h>
+#include <stdarg.h>
 #include <stdatomic.h>
 #include <stddef.h>
 #include <stdio.h>
@@ -12,6 +14,7 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
+#include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -20,6 +23,8 @@
 #define TOLD_MAX 509       // a prime
 #define WARNINGS_MAX 100   // a program may create a new file for every request
 #define PAGE_SIZE_MIN 512  // the size of a SQLite file is a multiple; that of a placeholder is not
+#define OUTPUT_WAIT_MS 50  // as in base/os/output.h
+#define FOLDERS_WAIT_MS 5000
 
 static char* sql;
 static char* files;
@@ -110,6 +115,20 @@ static const char* shell_word(const char* text, char* out) {
   return out;
 }
 
+// A pipe that has room takes PIPE_BUF bytes without blocking.
+void print_line(const char* format, ...) {
+  char line[PIPE_BUF];
+  va_list arguments;
+  va_start(arguments, format);
+  const int length = vsnprintf(line, sizeof line, format, arguments);
+  va_end(arguments);
+  struct pollfd output = {.fd = STDERR_FILENO, .events = POLLOUT};
+  if (length < 0 || poll(&output, 1, OUTPUT_WAIT_MS) != 1 || output.revents != POLLOUT) return;
+  const size_t end = (size_t)length < sizeof line ? (size_t)length : sizeof line - 1;
+  line[end] = '\n';
+  while (write(STDERR_FILENO, line, end + 1) < 0 && errno == EINTR) continue;
+}
+
 // With vfs=unix the program says that it means a plain file. Deno has files of its own in ~/.cache.
 void warn_of_plain_file(const char* filename) {
   if (uri_parameter(filename, "vfs") != NULL) return;
@@ -118,9 +137,8 @@ void warn_of_plain_file(const char* filename) {
       atomic_fetch_add(&warnings, 1) >= WARNINGS_MAX)
     return;
   char word[PATH_MAX];
-  dprintf(STDERR_FILENO,
-          "hiqlite: %s was opened as a plain file, which is not replicated; `hiqlite run --db %s` replicates it\n",
-          filename, shell_word(filename, word));
+  print_line("hiqlite: %s was opened as a plain file, which is not replicated; `hiqlite run --db %s` replicates it",
+             filename, shell_word(filename, word));
 }
 
 static int is_plain_file(const char* path) {
@@ -128,26 +146,37 @@ static int is_plain_file(const char* path) {
   return stat(path, &info) == 0 && S_ISREG(info.st_mode) && info.st_size > 0 && info.st_size % PAGE_SIZE_MIN == 0;
 }
 
-// Without a launcher to hear it, the open goes on, and says itself what is wrong.
-static void send_note(const char* const fields[kNoteFields], int waits) {
+// Without a launcher to hear it, the open goes on, and says itself what is wrong. `timeout_ms`: 0 is no limit.
+static void send_note(const char* const fields[kNoteFields], int waits, int timeout_ms) {
   struct iovec parts[kNoteFields];
   for (int at = 0; at < kNoteFields; ++at) parts[at] = (struct iovec){(void*)fields[at], strlen(fields[at]) + 1};
   const struct msghdr note = {.msg_iov = parts, .msg_iovlen = kNoteFields};
   const size_t size = offsetof(struct sockaddr_un, sun_path) + 1 + strlen(launcher.sun_path + 1);
   const int fd = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | (waits ? 0 : SOCK_NONBLOCK), 0);
   if (fd < 0) return;
+  const struct timeval limit = {timeout_ms / 1000, timeout_ms % 1000 * 1000L};
+  setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
   char end;
   if (connect(fd, (const struct sockaddr*)&launcher, (socklen_t)size) == 0 && sendmsg(fd, &note, MSG_NOSIGNAL) > 0)
     while (waits && recv(fd, &end, 1, 0) < 0 && errno == EINTR) continue;
   close(fd);
 }
 
-int hiqlite_ask_for_reset(const char* path) {
+static void await_launcher(const char* what, const char* path, int timeout_ms) {
+  if (secret[0] == '\0' || is_check()) return;
   const int errno_before = errno;
-  if (allows_reset && path != NULL) send_note((const char* const[kNoteFields]){secret, "", "", "", path, "1"}, 1);
+  send_note((const char* const[kNoteFields]){secret, "", "", "", path, what}, 1, timeout_ms);
   errno = errno_before;
+}
+
+int hiqlite_ask_for_reset(const char* path) {
+  if (allows_reset && path != NULL) await_launcher(WAIT_FOR_RESET, path, 0);
   return allows_reset;
 }
+
+void hiqlite_await_path(const char* path, int timeout_ms) { await_launcher(WAIT_FOR_PATH, path, timeout_ms); }
+
+void await_folders(void) { await_launcher(WAIT_FOR_FOLDERS, "", FOLDERS_WAIT_MS); }
 
 void tell_launcher(const char* library, int version, const char* problem, const char* path) {
   if (secret[0] == '\0') return;
@@ -159,7 +188,8 @@ void tell_launcher(const char* library, int version, const char* problem, const 
   const int waits = !is_check() && (is_plain_file(path) || (is_new && launcher_is_root && user != 0));
   char number[16];
   snprintf(number, sizeof number, "%d", version);
-  if (is_new || waits) send_note((const char* const[kNoteFields]){secret, library, number, problem, path, ""}, waits);
+  if (is_new || waits)
+    send_note((const char* const[kNoteFields]){secret, library, number, problem, path, ""}, waits, 0);
   atomic_store(slot, key);
   errno = errno_before;
 }

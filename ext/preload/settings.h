@@ -20,9 +20,12 @@ enum NoteField {
   kNoteVersion,  // as sqlite3_libversion_number(); 0: unknown
   kNoteProblem,  // why the copy is not reached, and the remedy; or empty
   kNotePath,     // the database that it opens; empty: the copy was just found
-  kNoteReset,    // not empty: that file is missing or empty, and the process waits for the reset
+  kNoteWait,     // what the process waits for: one of the three below, or nothing
   kNoteFields,
 };
+#define WAIT_FOR_RESET "1"          // that file is missing or empty, under --allow-reset
+#define WAIT_FOR_PATH "path"        // that file is no original placeholder, and may lack its folder
+#define WAIT_FOR_FOLDERS "folders"  // those of all mapped paths
 #define NOTE_SIZE_MAX 12288
 // The one problem that the mount has too.
 #define NOTE_WITHOUT_LOCKS "it opens a file with immutable=1 or nolock=1, which is refused; turn that off"
@@ -48,6 +51,10 @@ int may_be_mapped(const char* path);
 // Sends a note, unless this process has sent the same one lately. It waits for the launcher where that must act before the open: to import
 // a plain file, or to give its node to the user of this process.
 void tell_launcher(const char* library, int version, const char* problem, const char* path);
+// For a process that needs the folder of a mapped path before any open.
+void await_folders(void);
+// One line on standard error. It is dropped if that is a full or closed pipe.
+__attribute__((format(printf, 1, 2))) void print_line(const char* format, ...);
 // `filename`: as xOpen gets it for a database, with its URI parameters behind it. Null: it has no such parameter.
 const char* uri_parameter(const char* filename, const char* key);
 // Says once that this database is not replicated.

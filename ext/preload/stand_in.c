@@ -218,8 +218,8 @@ static int x_full_pathname(sqlite3_vfs* self, const char* name, int size, char* 
   const char* const loaded_early =
       "the program has loaded libhiqlite itself; leave that out, or open a database file first";
   if (!atomic_exchange(&copy->has_complained, 1))
-    dprintf(STDERR_FILENO, "hiqlite run: the SQLite in %s (pid %d) cannot open the replicated database %s: %s\n",
-            copy->library, (int)getpid(), path, copy->problem[0] != '\0' ? copy->problem : loaded_early);
+    print_line("hiqlite run: the SQLite in %s (pid %d) cannot open the replicated database %s: %s", copy->library,
+               (int)getpid(), path, copy->problem[0] != '\0' ? copy->problem : loaded_early);
   return SQLITE_CANTOPEN;  // never a plain file
 }
 
@@ -302,6 +302,7 @@ void put_stand_in(void* handle, const char* name, const struct Image* image, uin
   pthread_mutex_lock(&put_mutex);
   struct Copy* const copy = add_copy(handle, name, image, (sqlite3_vfs*)unix_vfs);
   pthread_mutex_unlock(&put_mutex);
+  if (copy != NULL && strstr(name, "better_sqlite3") != NULL) await_folders();
   if (copy == NULL || !is_check()) return;
   struct Routines routines;
   const char* const problem = find_routines(copy, &routines);

@@ -22,6 +22,8 @@ namespace server {
 inline constexpr char kWithheldVariable[] = "HIQLITE_RUN_WITHHELD";
 inline constexpr char kAttachVariable[] = "HIQLITE_RUN_ATTACH";
 inline constexpr char kOwnerOnlyVariable[] = "HIQLITE_OWNER_ONLY";  // of `hiqlite serve`: hql_start() does not attach
+// Of a launcher's own node: the next start will not find its data directory, so a stop must store the whole log.
+inline constexpr char kEphemeralVariable[] = "HIQLITE_EPHEMERAL";
 inline constexpr std::size_t kWithheldSizeMax = std::size_t{128} << 10;  // a reply must fit into a socket's buffer
 
 // The data directory of `hiqlite run --attach`, under which no process starts a node. Empty: this process may start one.

@@ -12,6 +12,7 @@
 #include "base/text/percent.h"
 #include "base/text/quoting.h"
 #include "vfs/mapped/mapped_file.h"
+#include "vfs/mapped/original.h"
 #include "vfs/mapped/path_record.h"
 #include "vfs/mapped/placeholder.h"
 #include "vfs/shim/last_error.h"
@@ -30,6 +31,39 @@ AskForReset reset_function() {
     return found != nullptr && found(nullptr) != 0 ? found : nullptr;
   }();
   return function;
+}
+
+bool is_folder(const std::filesystem::path& path) {
+  std::error_code missing;
+  return std::filesystem::is_directory(path, missing);
+}
+
+// Null: the process runs under no launcher.
+using AwaitPath = void (*)(const char*, int);
+AwaitPath await_function() {
+  static const auto function = reinterpret_cast<AwaitPath>(::dlsym(RTLD_DEFAULT, "hiqlite_await_path"));
+  return function;
+}
+
+// Only the launcher can tell a deletion from a deployment, and from a placeholder that has not arrived yet. It also creates the folder,
+// and must watch that before a placeholder is put there. Where it has nothing else to do, a paused launcher only delays the open.
+void await_launcher(const Opening& opening, bool exists) {
+  constexpr int kWatchWaitMs = 1000;
+  const AwaitPath await = await_function();
+  const std::string& path = opening.request.plain;
+  const PathRecord record(opening.node->binding().data_dir);
+  if (!is_incomplete(path)) {
+    // The launcher must see a copy before renew_copy() makes it an original.
+    if (await != nullptr && exists && !is_original(path) && record.had_original(opening.name, path).value_or(false))
+      await(path.c_str(), kWatchWaitMs);
+    return;
+  }
+  const bool was_here = exists && record.has_path(opening.name, path);
+  if (await != nullptr)
+    await(path.c_str(), was_here || !is_folder(std::filesystem::path(path).parent_path()) ? 0 : kWatchWaitMs);
+  else if (was_here && is_missing(look_at(path)))
+    warn_of_path(path + " is missing or empty, but opens with the data of the database " + opening.name +
+                 ". Only hql_drop_database(" + base::sql_text(opening.name) + ") deletes that");
 }
 
 // hql_import() leaves its original where it is, and programs rely on that.
@@ -53,6 +87,9 @@ base::Status check_other_file(const Opening& opening) {
 // The database works without a placeholder, for example where the folder is read-only.
 void mark_path(const Opening& opening, AtPath kind) {
   const std::string& path = opening.request.plain;
+  if (kind == AtPath::kPlaceholder && await_function() != nullptr && reset_function() == nullptr &&
+      is_missing(look_at(path)))
+    await_launcher(opening, true);  // it may have gone since open_path() has looked
   const AtPath found = look_at(path);
   if (found == kind || found == AtPath::kPlaceholder || found == AtPath::kOther) return;
   // A placeholder from here would hide a deletion from the launcher.
@@ -72,21 +109,17 @@ void mark_path(const Opening& opening, AtPath kind) {
     warn_of_path(put.error().message + "; programs that look for this file will not find it");
 }
 
-bool is_folder(const std::filesystem::path& path) {
-  std::error_code missing;
-  return std::filesystem::is_directory(path, missing);
-}
-
 // kNotFound: where SQLite cannot open a plain file either.
 base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flags) {
   const OpenRequest& request = opening.request;
   if (!request.refused.empty()) return open_managed(opening, file, out_flags);  // says why not
   await_reset(request.plain);
-  const AtPath found = look_at(request.plain);
-  if (found == AtPath::kOther && is_folder(request.plain))
-    return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
+  if (is_folder(request.plain)) return base::make_error(base::Code::kNotFound, request.plain + " is a folder");
   HQL_ASSIGN(exists, look_up(*opening.node, opening.name, request).exists());
   const bool missing = !exists;
+  const bool creates = (opening.flags & SQLITE_OPEN_CREATE) != 0;
+  if (exists || creates) await_launcher(opening, exists);
+  const AtPath found = look_at(request.plain);
   if (found == AtPath::kOther) HQL_TRY(check_other_file(opening));
   if (missing && !request.may_create) return open_managed(opening, file, out_flags);  // says why not
   if (exists) {
@@ -102,7 +135,6 @@ base::Status open_path(const Opening& opening, sqlite3_file* file, int* out_flag
         base::Code::kExists,
         request.plain + " is the placeholder of the database " + origin->database + ", not " + opening.name +
             ": it was copied or renamed, or the prefix has changed. Delete it, and copy a database with VACUUM INTO");
-  const bool creates = (opening.flags & SQLITE_OPEN_CREATE) != 0;
   if (missing && creates && found == AtPath::kPlaceholder)
     warn_of_path(request.plain + " stood for a database, but this node has none of the name " + opening.name +
                  "; it begins empty. Was it dropped, or is this another data_dir?");

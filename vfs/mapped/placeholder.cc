@@ -122,6 +122,12 @@ AtPath look_at(const std::string& path) {
   return info.st_size == kPlaceholderSize ? AtPath::kPlaceholder : AtPath::kOther;
 }
 
+bool is_incomplete(const std::string& path) {
+  struct stat info {};
+  return ::stat(path.c_str(), &info) != 0 ||
+         (S_ISREG(info.st_mode) && info.st_size < kPlaceholderSize && info.st_size != kReservationSize);
+}
+
 bool is_mount_point(const std::string& path) {
   struct stat info {};
   return ::stat(path.c_str(), &info) == 0 && (info.st_mode & kMountPointBit) != 0;

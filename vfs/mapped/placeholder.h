@@ -29,6 +29,10 @@ enum class AtPath : std::uint8_t {
 // Follows links.
 AtPath look_at(const std::string& path);
 inline bool is_missing(AtPath found) { return found == AtPath::kNothing || found == AtPath::kEmpty; }
+// `tar x`, `git checkout` and `cp` remove or empty a file before they write its copy, perhaps in parts. The copy gets this long to arrive.
+inline constexpr base::Micros kCopyWaitMax = 2 * base::kSecond;
+// The file is missing, or too short for a placeholder.
+bool is_incomplete(const std::string& path);
 // The mount sets this bit on a reservation that it covers. That reservation becomes a placeholder without a rename.
 inline constexpr mode_t kMountPointBit = S_ISVTX;
 bool is_mount_point(const std::string& path);

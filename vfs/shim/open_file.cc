@@ -10,6 +10,7 @@
 
 #include "base/future.h"
 #include "vfs/mapped/mapped_file.h"
+#include "vfs/mapped/placeholder.h"
 #include "vfs/process/launcher_fence.h"
 #include "vfs/process/moved_file.h"
 #include "vfs/shim/last_error.h"
@@ -66,8 +67,7 @@ bool plain_file_exists(sqlite3_vfs* lower, const std::string& name, const std::s
   if ((rc & 0xff) != SQLITE_OK) return false;
   full.resize(std::strlen(full.c_str()));
   if (full == managed_path) return false;
-  int exists = 0;
-  if (lower->xAccess(lower, full.c_str(), SQLITE_ACCESS_EXISTS, &exists) != SQLITE_OK || exists == 0) return false;
+  if (look_at(full) != AtPath::kOther) return false;  // a launcher would report the read of a placeholder
   const char* const filename = sqlite3_create_filename(full.c_str(), "", "", 0, nullptr);
   if (filename == nullptr) return false;
   bool sqlite = false;

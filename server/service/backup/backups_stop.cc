@@ -4,6 +4,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <cstdlib>
 #include <utility>
 
 #include "base/log.h"
@@ -12,6 +13,7 @@
 #include "base/text/quoting.h"
 #include "server/backup/cluster_data.h"
 #include "server/service/backup/backups.h"
+#include "server/start/launcher_variables.h"
 
 namespace server {
 namespace {
@@ -89,19 +91,25 @@ void Backups::store_tail() {
 }
 
 base::Status Backups::end_stop(base::Micros deadline) {
-  await_all(std::exchange(tails_, {}), deadline);
+  await_all(tails_, deadline);
+  const bool lacks_tail =
+      !tails_.empty() && tails_.back().wait_for(std::chrono::seconds(0)) != std::future_status::ready;
+  tails_.clear();
   site_.stopped = true;
   for (const auto& target : site_.targets) target->stop();
   if (!std::exchange(owed_base_, false)) return {};
   backup::Target& target = *site_.targets.back();  // where a restore looks
-  if (target.has_base()) return {};
+  // Otherwise the next leader stores the end of the log.
+  const bool loses_tail =
+      lacks_tail && std::getenv(kEphemeralVariable) != nullptr && site_.node.status().members.size() <= 1;
+  if (target.has_base() && !loses_tail) return {};
   const std::string why = target.report().error;
-  return base::make_error(base::Code::kIo,
-                          "the node has stopped, but a restore from " + target.store().name() +
-                              " may lack acknowledged writes: no complete full backup leads to them (" +
-                              (why.empty() ? "the stop could not wait for one" : why) + "); keep data_dir \"" +
-                              site_.config.data_dir + "\", start the node again, and run hiqlite backup" +
-                              base::data_dir_option(site_.config.data_dir));
+  return base::make_error(
+      base::Code::kIo,
+      "the node has stopped, but a restore from " + target.store().name() + " may lack acknowledged writes: " +
+          (target.has_base() ? "the end of the log is not stored" : "no complete full backup leads to them") + " (" +
+          (why.empty() ? "the stop could not wait for that" : why) + "); keep data_dir \"" + site_.config.data_dir +
+          "\", start the node again, and run hiqlite backup" + base::data_dir_option(site_.config.data_dir));
 }
 
 }  // namespace server

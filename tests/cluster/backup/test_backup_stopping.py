@@ -82,11 +82,32 @@ def every_stop_reports_that_it_cannot(workspace):
         server, store = continuous(workspace, way.__name__)
         obstacle = block_full_backups(store)
         code, said = way(server)
-        assert "keep the data directory" in said and (way is by_exit or (code == 1 and FAILURE in said)), (way, code, said)
+        assert "keep the data directory" in said and (way is by_exit or (code == int(way is not by_launcher) and FAILURE in said)), (way, code, said)
     obstacle.unlink()
     server.start().run("backup")
     server.stop()
     assert restored(server) == "kept"
+
+
+def job_fails_only_without_a_lasting_disk(workspace):
+    """The store is away in the end. A data directory that began with a restore may go with the job, until it has outlasted one."""
+    server, store = continuous(workspace, backup_restore="latest_or_empty")
+    path = server.data_dir + ".db"
+
+    def job(backup):
+        script = f"""sqlite3 {path} 'CREATE TABLE IF NOT EXISTS t(v)' {backup}
+                     mv {store} {store}.away; touch {store}; sqlite3 {path} 'INSERT INTO t VALUES (1)'"""
+        done = server.run("run", "--db", path + "=hiqlite.db", "--", "sh", "-ec", script, check=False)
+        os.remove(store)
+        os.rename(f"{store}.away", store)
+        return done
+    store.mkdir()
+    first = job("'SELECT hql_backup()'")
+    assert first.returncode == 1 and FAILURE in first.stderr and "began with backup_restore" in first.stderr, first
+    second = job("")
+    assert second.returncode == 0 and "keep the data directory" in second.stderr, second
+    server.run("run", "--db", path + "=hiqlite.db", "--", "true")
+    assert restored(server) == "1,1"
 
 
 def stops_that_owe_nothing(workspace):
@@ -173,4 +194,5 @@ def three_nodes_with_own_folders_stop_in_turn(workspace):
 
 SCENES = scenes(stops_that_owe_nothing, stop_closes_a_new_gap, forgotten_restore_is_reported,
                 slow=(every_stop_makes_the_first_backup, every_stop_reports_that_it_cannot, node_without_a_lasting_disk, three_nodes_stop_at_once,
+                      job_fails_only_without_a_lasting_disk,
                       three_nodes_with_own_folders_stop_in_turn))

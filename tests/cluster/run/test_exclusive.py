@@ -96,10 +96,10 @@ def watchdog_of(launcher):
 
 
 def singleton_ends_with_a_stopped_launcher_or_watchdog(workspace):
-    """Without its watchdog the launcher has 1/40 of the lease to end all processes. A busy machine needs more than the default's 55 ms."""
+    """The launcher wakes a stopped watchdog, so the program gets its SIGTERM."""
     with three_machines(workspace) as (_, machines):
         for count, machine in enumerate(machines, 1):
-            machine.start("sh", "-c", f"trap '' TERM; {WORKER}", str(count), options=PATIENT)
+            machine.start("sh", "-c", f"trap 'touch warned' TERM; {WORKER}; wait", str(count), options=PATIENT)
             if count > 1:
                 machine.wait_for_log("standing by")
                 former = machines[count - 2]
@@ -110,7 +110,7 @@ def singleton_ends_with_a_stopped_launcher_or_watchdog(workspace):
                     former.server.pause()
             wait_until(lambda count=count: any(line.startswith(f"{count} ") for line in machines[0].lines("../starts")), f"start {count}")
         machines[1].server.go_on()
-        assert "overlap" not in machines[0].lines("../starts")
+        assert "overlap" not in machines[0].lines("../starts") and os.path.exists(machines[1].path("warned"))
 
 
 def former_holder_is_fenced(workspace):

@@ -1,14 +1,16 @@
 """What stands at a mapped path: --import, `hiqlite leave`, the guard, and the same rules for hql_default_vfs(). The stock shell is the judge."""
+import contextlib
 import os
 import shutil
 import signal
 import sqlite3
 import stat
+import subprocess
 
 from launching import PYTHON, Machine, ask, descendant, finish, is_running
 
 # isort: split
-from harness import EXTENSION, STEADY, Cluster, scenes, wait_until
+from harness import EXTENSION, PATIENCE, STEADY, Cluster, host_environment, read_plain, scenes, wait_until
 
 FILL = """
 PRAGMA page_size = 1024; PRAGMA auto_vacuum = INCREMENTAL; PRAGMA encoding = 'UTF-16le'; PRAGMA user_version = 7; PRAGMA application_id = 9;
@@ -222,7 +224,26 @@ def leave_beside_a_running_cluster(workspace):
         assert "hiqlite serve" in one.hiqlite("leave", "--db", "app.db", code=7).stderr and one.is_placeholder()
 
 
+def node_restarts_during_leave(workspace):
+    """As when a service takes the node over."""
+    (server,) = Cluster(workspace, 1, STEADY).start().wait_healthy().servers
+    with Machine(workspace, server=server) as machine:
+        machine.run("sh", "-ec", "for n in $(seq 30); do sqlite3 users/$n.db 'CREATE TABLE t AS SELECT 7'; done", db="users/*.db")
+        leave = subprocess.Popen(["stdbuf", "-oL", machine.command, "leave", *machine.options, "--db", "users/*.db"], cwd=machine.folder,
+                                 env=host_environment(), stdout=subprocess.PIPE, text=True)
+        machine.launchers.append(leave)
+        assert "is a plain SQLite file again" in leave.stdout.readline()
+        leave.send_signal(signal.SIGSTOP)
+        server.kill()
+        leave.send_signal(signal.SIGCONT)
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            leave.wait(1)  # the time without a node
+        server.start()
+        assert leave.wait(4 * PATIENCE) == 0
+        assert [read_plain(machine.path(f"users/{n}.db"), "SELECT * FROM t") for n in range(1, 31)] == [["7"]] * 30
+
+
 SCENES = scenes(import_and_leave, import_of_files_in_use, guard, one_name_for_two_paths, placeholder_of_another_database, switched_link, default_vfs,
                 slow=(ended_import_names_the_cause, node_restarts_behind_the_import, import_on_all_nodes_at_once,
-                      path_exists_when_its_database_does, leave_beside_a_running_cluster),
+                      path_exists_when_its_database_does, leave_beside_a_running_cluster, node_restarts_during_leave),
                 memory=(import_and_leave, guard, switched_link))

@@ -1,6 +1,7 @@
 """`hiqlite run --allow-reset`: a deleted or emptied file resets its database, and what only looks like that does not."""
 import os
 import shutil
+import subprocess
 
 from launching import HIQLITE, PYTHON, Machine, ask, finish
 
@@ -139,6 +140,22 @@ def failed_reset_ends_the_program(workspace):
         assert machine.sql(ROWS, options=RESET) == ["old"]
 
 
+def node_is_away_for_a_moment(workspace):
+    """As while a service takes the node over."""
+    (server,) = Cluster(workspace, 1, STEADY).start().wait_healthy().servers
+    with Machine(workspace, server=server) as machine:
+        machine.sql(FILL)
+        launcher = machine.start("cat", options=[*RESET, "--attach"])
+        assert ask(launcher, "ready") == "ready"
+        server.stop()
+        os.remove(machine.path("app.db"))
+        lock = ["flock", "-n", os.path.join(server.data_dir, "db"), "true"]
+        wait_until(lambda: launcher.poll() is not None or subprocess.run(lock, check=False).returncode, "the reset to begin")
+        server.start()
+        wait_until(lambda: launcher.poll() is not None or WAS_RESET in machine.log(), "the reset")
+        assert finish(launcher) == 0 and machine.sql(SCHEMA) == ["0"]
+
+
 def servers_go_on(workspace):
     """One has the same path, and one is on another node. A new machine has no file, and resets nothing."""
     cluster = Cluster(workspace, 3, STEADY).start().wait_healthy()
@@ -159,5 +176,5 @@ def servers_go_on(workspace):
 
 SCENES = scenes(next_statement_sees_it_empty, needs_the_option,
                 slow=(emptied_file_stays_open, deletion_as_program_and_as_init, files_of_a_pattern, deletion_between_runs, look_alikes_between_runs,
-                      look_alikes_while_running, failed_reset_ends_the_program, servers_go_on),
+                      look_alikes_while_running, failed_reset_ends_the_program, node_is_away_for_a_moment, servers_go_on),
                 memory=(next_statement_sees_it_empty, files_of_a_pattern))
