@@ -192,7 +192,7 @@ int Connection::write(File file, std::int64_t offset, base::ByteView bytes) {
   if (file == File::kIndex) return index_.write(static_cast<std::size_t>(offset), bytes), 0;
   const base::MutexLock lock(mutex_);
   if (file == File::kDatabase && !is_locked_ && !has_journal_) {
-    database_.tell("only SQLite may write to the file; copy data into the database with `hiqlite import`");
+    database_.tell("only SQLite may write to the file; copy data into the database with `hiqlite import --db NAME`");
     return EPERM;
   }
   if (in_wal_mode_ != (file == File::kWal) || (in_wal_mode_ && !replayer_.is_writing()))
