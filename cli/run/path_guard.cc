@@ -400,7 +400,7 @@ void PathGuard::note_event(const inotify_event& event, const std::string& place)
 
 void PathGuard::note_node_event(const inotify_event& event) {
   const std::string_view file = event.name;
-  const std::string name(base::without_suffix(file, {".sums", "-shm"}));
+  const std::string name(base::without_suffix(file, {".sums", "-wal", "-shm"}));
   const auto found = guarded_.find(name);
   if (found == guarded_.end()) return;
   found->second.node_file.note(event.mask, file.substr(name.size()));

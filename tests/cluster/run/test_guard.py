@@ -1,7 +1,7 @@
 """The guard of a mapped path tells a loss from what only looks like one: deployments, empty journals, and the reads of our own tools."""
 import os
 
-from launching import HIQLITE, PYTHON, Machine, ask, children_of, finish
+from launching import HIQLITE, PYTHON, SQL_LOOP, Machine, ask, children_of, finish
 
 # isort: split
 from harness import EXTENSION, PATIENCE, STEADY, Cluster, prepared, scenes, wait_until
@@ -133,13 +133,13 @@ def own_reads_are_no_copies(workspace):
     with served_machine(workspace) as machine:
         os.mkdir(machine.path("migrations"))
         machine.write("migrations/1_first.sql", "CREATE TABLE t(x);")
-        done = machine.run("sqlite3", "hiqlite.db", "SELECT hql_migrate('migrations')", db="hiqlite.db")
-        assert "plain file" not in done.stderr, done.stderr
-        server = machine.start("sh", "-c", "sqlite3 new.db .tables; cat", db="new.db")
-        assert ask(server, "ready") == "ready"
-        for sql in "CREATE TABLE t(x)", "INSERT INTO t VALUES (1)", "SELECT * FROM t":
-            machine.hiqlite("exec", "--db", "new.db", sql)
-            machine.hiqlite("shell", "--db", "new.db", "SELECT * FROM t")
+        server = machine.start(PYTHON, "-c", SQL_LOOP, "app.db", db="app.db=shop.db")
+        assert ask(server, "CREATE TABLE first(x)") == "[]"
+        for sql in "SELECT hql_migrate('migrations')", "INSERT INTO t VALUES (1)", "SELECT hql_status(), x FROM t":
+            machine.hiqlite("exec", "--db", "shop.db", sql)
+        machine.hiqlite("shell", "--db", "shop.db", "SELECT * FROM t")
+        machine.call("sqlite3", ":memory:", f".load {os.path.abspath(EXTENSION)}", f"SELECT hql_start('{machine.server.config}')",
+                     ".open file:app.db?vfs=hiqlite")  # a new database with the name of the placeholder
         assert finish(server) == 0 and "plain file" not in machine.log()
 
 
