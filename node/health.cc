@@ -28,6 +28,7 @@ void Health::tick() {
   // After a forced bootstrap the log may end before the answer of a former leader.
   if (measuring_ && measuring_->committed && measuring_->term != driver_.core().term()) measuring_.reset();
   watch_commits();
+  if (!contradicted_at_ && driver_.core().status().contradicted) contradicted_at_ = commit_;
   watch_databases();
 }
 
@@ -114,6 +115,11 @@ std::optional<base::Error> Health::fault() const {
     if (databases_.ledger().find(row.id) != nullptr)
       return base::make_error(Code::kDiverged, "database " + row.name + " has stopped on this node (" +
                                                    pages::to_string(row.state) + "); hql_events says why");
+  if (contradicted_at_ == commit_)
+    return base::make_error(
+        Code::kDiverged, "the log of this node contradicts the cluster's, so it gets no commits; hql_events says why");
+  const auto& diverged = databases_.ledger().diverged();
+  if (!diverged.empty() && driver_.has_core() && !driver_.core().is_leader()) return diverged.begin()->second;
   if (!lost_file_.empty()) return base::make_error(Code::kIo, lost_file_);
   if (const auto blocked = statements_.blocked())
     return base::make_error(Code::kTimeout, "a statement that cannot be interrupted has the write lock of database " +

@@ -55,8 +55,9 @@ class Health {
   base::Index commit_;             // at the last tick
   base::Micros committed_at_ = 0;  // the last tick at which it had grown, or no entry waited
   bool commits_stall_ = false;
-  std::string stuck_database_;  // a transaction that cannot commit has its write lock
-  std::string lost_file_;       // what has happened to it
+  std::optional<base::Index> contradicted_at_;  // the commit index when the leader first contradicted this log
+  std::string stuck_database_;                  // a transaction that cannot commit has its write lock
+  std::string lost_file_;                       // what has happened to it
 };
 
 }  // namespace node

@@ -166,14 +166,14 @@ int run_import(const Parsed& parsed) {
     import.default_table = is_file ? table_of(without_gz(path)) : "";
     import.options.is_named_tsv = transfer::is_tsv_path(without_gz(path));
     import.replace_advice = "--replace to put the file in their place, or name another database with --db";
-    if (options->replace && options->preview == transfer::Preview::kNo && !parsed.has("db"))
-      import.allow = [&](transfer::Format format) {
-        return format == transfer::Format::kSqlite ? refuse_other_database(path, session.config) : base::ok();
-      };
+    const auto allow = [&](transfer::Format format) {
+      return format == transfer::Format::kSqlite ? refuse_other_database(path, session.config) : base::ok();
+    };
+    if (options->replace && options->preview == transfer::Preview::kNo && !parsed.has("db")) import.allow = allow;
     // A statement can take many times its length. Under a cgroup's limit no allocation fails: the kernel kills the process.
     session.supervisor.hold = [](std::size_t bytes) {
-    sqlite3_hard_heap_limit64(transfer::memory_for_rows() - static_cast<std::int64_t>(bytes));
-    return base::ok();
+      sqlite3_hard_heap_limit64(transfer::memory_for_rows() - static_cast<std::int64_t>(bytes));
+      return base::ok();
     };
     auto done = transfer::run_import(import, session.supervisor);
     if (!done)
@@ -189,7 +189,7 @@ int run_import(const Parsed& parsed) {
     std::string warnings;
     for (const std::string& warning : done->warnings.texts()) warnings.append("warning: ").append(warning).append("\n");
     return parsed.has("json") && !parsed.has("quiet") ? "" : warnings;
-});
+  });
 }
 
 }  // namespace cli

@@ -228,8 +228,10 @@ void Ledger::decide_tx(const base::Entry& entry, Decision& decision) {
         "entry " + text(entry.id) + " was made on other content than this node has at " + text(database.last) +
             ": a data_dir was restored from a copy, or lost acknowledged entries. This node applies no more "
             "transactions of that history; save its files, and start the outdated node with an empty data_dir");
+    diverged_[header->db] = *decision.refusal;
     return;
   }
+  diverged_.erase(header->db);
   if (header->page_size != database.page_size) {
     make_void(decision, "page size differs");
     return;
@@ -347,6 +349,7 @@ void Ledger::decide_drop(const base::Entry& entry, Decision& decision) {
   decision.db = drop->db;
   decision.name = it->second.name;
   names_.erase(it->second.name);
+  diverged_.erase(it->first);
   databases_.erase(it);
   last_drop_ = entry.id.index;
   decision.effect = Effect::kDrop;

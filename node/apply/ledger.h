@@ -98,6 +98,8 @@ class Ledger {
 
   [[nodiscard]] base::LogId at() const { return at_; }
   [[nodiscard]] bool formed() const { return formed_; }
+  // Databases whose last decided transaction was made on other content than this node has at the same log id.
+  [[nodiscard]] const std::map<base::DatabaseId, base::Error>& diverged() const { return diverged_; }
   // As it is at at(). Its readers on other threads keep it.
   [[nodiscard]] const std::shared_ptr<cache::State>& shared() const { return shared_; }
   // Index of the last effective drop of any database.
@@ -130,6 +132,7 @@ class Ledger {
   base::LogId at_;
   base::Micros time_ = 0;  // of that entry
   bool formed_ = false;
+  std::map<base::DatabaseId, base::Error> diverged_;
   base::Index last_drop_;
   std::map<base::DatabaseId, Database> databases_;
   std::map<std::string, base::DatabaseId> names_;

@@ -35,9 +35,9 @@ void Backups::make_backup(Targets targets, Occasion occasion, const Made& done) 
   if (site_.stopping) return done(backup::interrupted_by_stop());
   if (!usable_) return done(usable_.error());
   if (site_.held)
-    return done(
-        base::make_error(base::Code::kBusy,
-                         "this node began with an empty disk, and may lack its cluster's keys; its status says more"));
+    return done(base::make_error(
+        base::Code::kBusy,
+        "this node may lack its cluster's keys: it began with an empty disk, or a command runs it; its log says more"));
   if (restoring_ && !backup::is_worth_a_backup(site_.node)) return done(backup::restore_is_unfinished());
   for (backup::Target* const target : targets) target->expect_backup();
   const auto make = [this, targets = std::move(targets), occasion, done] {

@@ -66,7 +66,35 @@ def learner_reports_a_rolled_back_voter(workspace):
     learner.start(wait_ready=False)
     voter.execute("INSERT INTO t VALUES (4)")
     wait_until(lambda: "restored from a copy" in (learner.status() or {}).get("last_error", ""), "the learner to report it")
+    wait_until(lambda: learner.status()["state"] == "degraded", "the learner's state to say it")
+    assert voter.status()["state"] == "healthy"
     assert read_plain(learner.file(), "SELECT * FROM t") == ["1", "2"]
 
 
-SCENES = scenes(slow=(repaired_from_a_learner, learner_reports_a_rolled_back_voter))
+def learner_with_a_contradicting_log_is_degraded(workspace):
+    """The voter comes back twice, so its entries have a later term than those that it has lost."""
+    cluster = Cluster(workspace, 2).start().wait_healthy()
+    voter, learner = cluster.servers
+    voter.run("status", "--wait", "complete")
+    voter.execute("SELECT hql_member_demote(2)")
+    voter.stop()
+    shutil.copytree(voter.data_dir, voter.data_dir + ".old")
+    voter.start()
+    for number in range(10):
+        voter.execute(f"CREATE TABLE lost{number}(x)")
+    cluster.wait_equal()
+    learner.run("status", "--wait", "healthy")
+    cluster.stop()
+    shutil.rmtree(voter.data_dir)
+    os.rename(voter.data_dir + ".old", voter.data_dir)
+    voter.start().run("status", "--wait", "healthy")
+    voter.stop()
+    voter.start()
+    for number in range(12):
+        voter.execute(f"CREATE TABLE later{number}(x)")
+    learner.start(wait_ready=False)
+    wait_until(lambda: (learner.status() or {}).get("state") == "degraded", "the learner's state to say it")
+    assert "contradicts" in learner.status()["last_error"]
+
+
+SCENES = scenes(slow=(repaired_from_a_learner, learner_reports_a_rolled_back_voter, learner_with_a_contradicting_log_is_degraded))
