@@ -49,7 +49,7 @@ target_compile_definitions(hql_elf PRIVATE _GNU_SOURCE)
 target_compile_options(hql_elf PRIVATE -fPIC -O2 -Wall -Wextra -Wconversion -Wshadow)
 
 # What `hiqlite run` preloads into a program: C like the stub. It is always optimized, because its dlopen() must end in a tail call.
-add_library(hiqlite_preload MODULE preload/preload.c preload/settings.c preload/stand_in.c)
+add_library(hiqlite_preload MODULE preload/folders.c preload/preload.c preload/settings.c preload/stand_in.c)
 set_target_properties(hiqlite_preload PROPERTIES OUTPUT_NAME hiqlite-preload)
 target_include_directories(hiqlite_preload PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(hiqlite_preload PRIVATE hql_elf Threads::Threads ${CMAKE_DL_LIBS})

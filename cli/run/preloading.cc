@@ -69,9 +69,12 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
   sql += "hql_default_vfs(1";
   std::string files = is_check ? "check/" : "/";
   std::string patterns;
+  std::string folders;
   for (const vfs::Mapping& mapping : mappings) {
     if (!is_check) sql += ", " + exec::quoted_text(vfs::uri_of(mapping));
     const MappedPath mapped{.path = mapping.path, .pattern = mapping.pattern};
+    const fs::path folder = mapped.is_pattern() ? fs::path(mapped.place()) : fs::path(mapped.place()).parent_path();
+    if (std::error_code error; !fs::exists(folder, error)) folders += folder.string() + "\n";
     if (mapped.is_pattern())
       patterns += mapped.shell_pattern() + "\n";
     else
@@ -83,6 +86,7 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
   set_variable(environment, HQL_RUN_SQL, sql + ")");
   set_variable(environment, HQL_RUN_FILES, files);
   set_variable(environment, HQL_RUN_PATTERNS, patterns);
+  set_variable(environment, HQL_RUN_FOLDERS, folders);
   set_variable(environment, HQL_RUN_LAUNCHER, launcher);
   set_variable(environment, HQL_RUN_ALLOW_RESET, allows_reset_ ? "1" : "");
   if (is_check) set_variable(environment, "HQL_LOG_LEVEL", "error");  // no warning for each plain file

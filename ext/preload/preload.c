@@ -1,5 +1,5 @@
 // libhiqlite-preload.so, which `hiqlite run` puts into LD_PRELOAD. It finds every copy of SQLite in the process, at its start and after each
-// dlopen(), and gives it a stand-in (stand_in.h). It exports only dlopen, and the functions of launch_state.h. Any thread.
+// dlopen(), and gives it a stand-in (stand_in.h). It exports only dlopen, and the functions of launch_state.h and folders.c. Any thread.
 //
 // It holds no mutex of its own while it calls the dynamic loader: a constructor may call dlopen() with the loader's lock held.
 #include <dlfcn.h>
@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "ext/preload/folders.h"
 #include "ext/preload/settings.h"
 #include "ext/preload/sqlite_finder.h"
 #include "ext/preload/stand_in.h"
@@ -155,7 +156,9 @@ __attribute__((visibility("default"))) void* dlopen(const char* name, int flags)
 }
 
 __attribute__((constructor)) static void begin(void) {
-  if (!read_settings() || !guard_stand_ins_for_fork()) return;
+  const int has_settings = read_settings();
+  watch_folders(has_settings ? secure_getenv(HQL_RUN_FOLDERS) : NULL);
+  if (!has_settings || !guard_stand_ins_for_fork()) return;
   atomic_store(&is_active, 1);
   // sqlite-jdbc looks for the folder before it loads its SQLite, and an entry point gives the folder to its user first.
   static const char* const kNeedFolders[] = {"java", "chown", "chgrp", "chmod"};

@@ -6,6 +6,7 @@
 #define HQL_RUN_FILES \
   "HIQLITE_RUN_FILES"  // the names of the mapped files, each between slashes; for --check, behind "check"
 #define HQL_RUN_PATTERNS "HIQLITE_RUN_PATTERNS"  // the mapped patterns for fnmatch(), each with a newline behind it
+#define HQL_RUN_FOLDERS "HIQLITE_RUN_FOLDERS"    // the missing folders of mapped paths, each with a newline behind it
 #define HQL_RUN_FENCE "HIQLITE_RUN_FENCE"        // the extension reads it (vfs/process/launcher_fence.h)
 #define HQL_RUN_NO_FUNCTIONS "HIQLITE_RUN_NO_FUNCTIONS"  // set: connections get no hql_* functions
 #define HQL_RUN_ALLOW_RESET "HIQLITE_RUN_ALLOW_RESET"    // "1": the launcher has --allow-reset

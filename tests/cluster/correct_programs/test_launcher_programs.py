@@ -44,6 +44,9 @@ def job_without_its_backup_volume(release, workspace):
 def program_relies_on_the_launchers_folders(release, workspace):
     with release.machine(workspace) as machine:
         machine.run("sh", "-ec", "sqlite3 var/data/a.db 'CREATE TABLE t(x)'; touch var/data/lock", db="var/data/a.db")
+        for number, first in enumerate(("echo > {}/lock", "touch ./{}//lock", "mkdir $PWD/{}/uploads/", "cd {}",
+                                        "sqlite3 :memory: '.output {}/log' 'SELECT 1'; test -s {}/log", "python3 -c \"open('{}/log', 'a')\"")):
+            machine.run("sh", "-ec", first.replace("{}", f"first{number}/db"), db=f"first{number}/db/app.db=first{number}")
         machine.run("chmod", "700", "private", db="private/c.db")
         machine.run("sqlite3", "users/ann.db", "CREATE TABLE t(x)", db="users/*.db")
         machine.call("sh", "-ec", "rm -r var; sqlite3 template.db 'CREATE TABLE t(x)'")

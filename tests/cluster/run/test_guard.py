@@ -177,9 +177,12 @@ def folders_come_with_the_first_open(workspace):
             machine.run("sh", "-ec", f"sleep 0.6; mkdir site{number} site{number}/db; sqlite3 site{number}/db/app.db 'CREATE TABLE t(x)'", db=db)
         machine.run("sh", "-ec", "! sqlite3 -readonly users/ann/db .tables; sleep 0.1; mkdir users", db="users/*/db")
         machine.run("sqlite3", "users/bob/db", "CREATE TABLE t(x)", db="users/*/db")
-        writes_first = "echo > data/lock"
-        assert "may have needed the folder" in machine.run("sh", "-c", writes_first, db="data/b.db", code=None).stderr
-        machine.run("sh", "-c", writes_first, db="data/b.db")
+        looks_first = "test -d data"
+        assert "may have needed the folder" in machine.run("sh", "-c", looks_first, db="data/b.db", code=None).stderr
+        machine.run("sh", "-c", looks_first, db="data/b.db")
+        others = "! touch elsewhere/x own/db2/x own/db/sub/x && ! cat own/db/x && ! cd ow && test ! -e own && test ! -e elsewhere"
+        machine.run("sh", "-c", others, db="own/db/e.db")
+        machine.run("sh", "-ec", "mkdir tree/conf; test ! -e tree/db; mkdir tree/db", db="tree/db/f.db")
         os.symlink("/bin/sh", machine.path("java"))
         machine.run("./java", "-c", "test -d jdbc", db="jdbc/c.db")
         machine.call("sh", "-ec", "cp $(ldd $(command -v sqlite3) | grep -o '/.*libsqlite3[^ ]*') better_sqlite3.node")
