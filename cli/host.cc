@@ -57,14 +57,8 @@ base::Result<base::Connection> open_attached_host(const std::string& data_dir) {
 }
 
 base::Status start_or_attach(sqlite3* host, const Parsed& parsed) {
-  constexpr int kTriesMax = 3;  // a service may follow a replacement server that has followed another owner
-  const char* const sql = parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()";
-  for (int tries = 1;; ++tries) {
-    const auto started = ask_sql(host, sql, parsed.get("config"));
-    if (started) return {};
-    const base::Code code = started.error().code;
-    if (tries == kTriesMax || (code != base::Code::kNotStarted && code != base::Code::kTimeout)) return started.error();
-  }
+  HQL_TRY(ask_sql(host, parsed.has("config") ? "SELECT hql_start(?1)" : "SELECT hql_start()", parsed.get("config")));
+  return {};
 }
 
 base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter) {

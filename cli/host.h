@@ -20,7 +20,7 @@ std::string extension_path();
 base::Result<base::Connection> open_host(const std::string& uri = ":memory:");
 // The same, attached to the node of `data_dir`. The node need not run yet.
 base::Result<base::Connection> open_attached_host(const std::string& data_dir);
-// hql_start() with the command's configuration. If the owner ends while this process attaches, it tries again.
+// hql_start() with the command's configuration.
 base::Status start_or_attach(sqlite3* host, const Parsed& parsed);
 // The first value of the statement's first row, as text. `parameter` is bound to ?1 if there is that. Errors: as restore_code().
 base::Result<std::string> ask_sql(sqlite3* db, const char* sql, const std::string& parameter = "");

@@ -92,6 +92,11 @@ Result<std::pair<base::NodeId, std::string>> node_behind(const std::string& data
   return std::pair(base::NodeId(status.value("node_id", std::uint64_t{0})), status.value("data_dir", data_dir));
 }
 
+// The owner has ended, or none has answered yet.
+bool nobody(const base::Error& error) {
+  return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kTimeout;
+}
+
 // The value of `extensions` in hql_config: absolute paths, with ", " between them.
 std::vector<std::string> paths_in(std::string list) {
   std::vector<std::string> paths;
@@ -159,9 +164,6 @@ Result<base::NodeId> use_in_child(const std::optional<std::string>& given) {
     HQL_ASSIGN(found, find_home(given));
     home = std::move(found);
   }
-  const auto nobody = [](const base::Error& error) {
-    return error.code == Code::kNotStarted || error.code == Code::kStopped || error.code == Code::kTimeout;
-  };
   const base::Micros deadline = base::posix_env().now() + kOwnerMax;
   auto used = attach_to_owner(home->place);
   while (!used && nobody(used.error()) && base::posix_env().now() < deadline) {
@@ -255,7 +257,8 @@ Result<base::NodeId> start_node(const std::optional<std::string>& given) {
     if (const auto owner = node_behind(config.data_dir)) {
       if (owner->first != config.node_id) break;
       exec::use_extensions(config.node_id, config.extensions);
-      return attach_to_owner(home_of(given, config).place);
+      auto attached = attach_to_owner(home_of(given, config).place);
+      if (attached || !nobody(attached.error()) || is_attached_to(config)) return attached;
     }
     if (base::posix_env().now() >= deadline) break;
     ::usleep(kLookAgainUs);  // tidy: allow(sleep) another process cannot tell this one
@@ -329,7 +332,7 @@ Result<base::NodeId> attach_to_owner(server::NodePlace place) {
   }
   // An attached process reads the files itself. For a moment after the owner's start they may be behind the log.
   const rpc::Call all_known{.op = rpc::Op::kWaitIndex, .number = 0, .timeout_ms = Target().timeout_ms};
-  HQL_TRY(client::SocketClient(data_dir).ask(all_known, all_known.timeout_ms));
+  HQL_TRY(server::owner_client(place)->ask(all_known, all_known.timeout_ms));
   return id;
 }
 
