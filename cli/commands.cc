@@ -64,6 +64,8 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
          "serve the files by FUSE instead of a preloaded library; the default for static, musl and pure Go programs"},
         {"--no-functions", nullptr, nullptr,
          "give PROGRAM and --init no hql_* functions or tables, as the key sql_functions = false does"},
+        {"--reader-functions", nullptr, nullptr,
+         "let read-only connections read caches, locks and the status, as HIQLITE_READER_FUNCTIONS=1 does"},
         {"--consistency",
          nullptr,
          "LEVEL",

@@ -54,13 +54,14 @@ NodeKeeper::~NodeKeeper() {
 
 // Empty: the next start will find the data directory, as far as anything tells. One that has outlasted a run will do so again.
 std::string NodeKeeper::why_ephemeral() const {
+  if (!is_new_) return "";
   struct statfs volume {};
   std::filesystem::path folder = data_dir_;
   while (::statfs(folder.c_str(), &volume) != 0 && folder.has_relative_path()) folder = folder.parent_path();
   const auto type = static_cast<std::uint32_t>(volume.f_type);
-  if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return "is in memory";
-  if (is_new_ && type == OVERLAYFS_SUPER_MAGIC) return "is new, and on no volume of this container";
-  return is_new_ && restores_ ? "began with backup_restore in this run" : "";
+  if (type == TMPFS_MAGIC || type == RAMFS_MAGIC) return "is new, and in memory";
+  if (type == OVERLAYFS_SUPER_MAGIC) return "is new, and on no volume of this container";
+  return restores_ ? "began with backup_restore in this run" : "";
 }
 
 // An entry point may have changed the owner while the node ran as root, so some files can still be root's.

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 import signal
+import subprocess
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
@@ -77,12 +78,18 @@ def every_stop_makes_the_first_backup(workspace):
         assert code == 0 and FAILURE not in said and restored(server) == "kept", (way, code, said)
 
 
+def is_lasting(workspace):
+    kind = subprocess.run(["stat", "-f", "-c", "%T", workspace.path], capture_output=True, text=True, check=True).stdout
+    return kind.strip() not in ("tmpfs", "ramfs", "overlayfs")
+
+
 def every_stop_reports_that_it_cannot(workspace):
     for way in WAYS:
         server, store = continuous(workspace, way.__name__)
         obstacle = block_full_backups(store)
         code, said = way(server)
-        assert "keep the data directory" in said and (way is by_exit or (code == int(way is not by_launcher) and FAILURE in said)), (way, code, said)
+        fails = way is not by_launcher or not is_lasting(workspace)
+        assert "keep the data directory" in said and (way is by_exit or (code == int(fails) and FAILURE in said)), (way, code, said)
     obstacle.unlink()
     server.start().run("backup")
     server.stop()
@@ -103,7 +110,8 @@ def job_fails_only_without_a_lasting_disk(workspace):
         return done
     store.mkdir()
     first = job("'SELECT hql_backup()'")
-    assert first.returncode == 1 and FAILURE in first.stderr and "began with backup_restore" in first.stderr, first
+    assert first.returncode == 1 and FAILURE in first.stderr, first
+    assert ("began with backup_restore" if is_lasting(workspace) else "is new, and") in first.stderr, first
     second = job("")
     assert second.returncode == 0 and "keep the data directory" in second.stderr, second
     server.run("run", "--db", path + "=hiqlite.db", "--", "true")

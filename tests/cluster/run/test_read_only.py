@@ -149,7 +149,8 @@ def reader_functions(workspace):
             return [(name, str(result)) for (name, _), result in zip(calls, json.loads(lines[1]), strict=True)]
         named = {name for name, result in results() if "--reader-functions" in result}
         assert {"hql_cache_get", "hql_status"} <= named and not named & {"hql_query", "hql_config", "hql_activity", "hql_cache_put"}, named
-        assert {name for name, result in results(HIQLITE_READER_FUNCTIONS="1") if READ_ONLY not in result} == named | FOR_READERS
+        for how in {"options": ["--reader-functions"]}, {"HIQLITE_READER_FUNCTIONS": "1"}:
+            assert {name for name, result in results(**how) if READ_ONLY not in result} == named | FOR_READERS, how
 
 
 def no_functions(workspace):
