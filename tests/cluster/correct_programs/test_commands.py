@@ -5,7 +5,7 @@ import subprocess
 import urllib.request
 from pathlib import Path
 
-from releases import correct_programs
+from judged_by_releases import correct_programs
 
 # isort: split
 from harness import PATIENCE, host_environment

@@ -1,7 +1,7 @@
 """Correct programs under `hiqlite run`."""
 import os
 
-from releases import correct_programs
+from judged_by_releases import correct_programs
 
 PYTHON = "/usr/bin/python3"
 CONNECT = "import sqlite3; db = sqlite3.connect('app.db', isolation_level=None, timeout=60); db.execute('CREATE TABLE t(x)')\n"

@@ -1,7 +1,7 @@
 """Large transactions on small volumes."""
 import contextlib
 
-from releases import correct_programs
+from judged_by_releases import correct_programs
 
 # isort: split
 from harness import read_plain

@@ -1,7 +1,7 @@
 """Correct programs beside commits that fail."""
 import json
 
-from releases import correct_programs
+from judged_by_releases import correct_programs
 
 # isort: split
 from harness import PATIENCE, host_environment, wait_until
