@@ -6,8 +6,8 @@ from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / name) for name in ("cluster", "cluster/correct_programs", "machines")]
 from harness import wait_until  # noqa: E402
-from namespaces import with_mounts  # noqa: E402
 from judged_by_releases import correct_programs  # noqa: E402
+from namespaces import with_mounts  # noqa: E402
 
 
 def node(release, workspace, setting):
