@@ -232,7 +232,12 @@ void NodeImpl::tick_core() {
   const bool stalled = since != 0 && now() - since > site_.config.peer_timeout() / 2;
   const bool transferred = driver.core().transfers();
   driver.core().disk_stalled(stalled);
-  driver.core().disk_full(rooms_->board.disk_full());
+  const bool is_full = rooms_->board.disk_full();
+  if (is_full && now() >= tell_full_at_) {
+    tell_full_at_ = now() + 60 * base::kSecond;
+    base::log_warn("node: " + disk_is_full(site_.config.data_dir).message + "; enlarge the volume, or drop a database");
+  }
+  driver.core().disk_full(is_full);
   driver.core().tick(elapsed);
   if (!transferred && driver.core().transfers())
     site_.events.add("leader", stalled ? "transferring leadership: a write to the log has taken " +

@@ -192,6 +192,7 @@ class NodeImpl final : public Node, public Hub {
   RateLimit database_rate_;
   RateLimit cache_rate_;
   base::Micros members_checked_at_ = 0;
+  base::Micros tell_full_at_ = 0;
   base::Micros requesters_until_ = 0;  // until then new entries may carry requests of other nodes
 };
 

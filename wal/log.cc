@@ -432,7 +432,15 @@ base::Status LogImpl::reset(LogId floor, base::Micros time) {
   item.header.term = floor.term;
   item.header.time = time;
   items_.assign(1, item);
-  HQL_TRY(write_items(0, Durability::kSynced));
+  base::Status written = write_items(0, Durability::kSynced);
+  // A compaction needs no free block. It stays below the new floor, so a start after a crash here still resets the log.
+  const Index useless = std::min(state_.index.last().index, Index(floor.index.value - 1));
+  if (!written && written.error().code == base::Code::kFull && floor.index && state_.index.holds(useless) &&
+      set_floor({state_.index.at(useless).term, useless})) {
+    items_.assign(1, item);
+    written = write_items(0, Durability::kSynced);
+  }
+  HQL_TRY(std::move(written));
   apply_items();
   return recycle();
 }

@@ -416,10 +416,11 @@ void ApplyQueue::done(DatabaseId id, const Status& status) {
     return stop(id, base::make_error(Code::kDropped, "it was dropped"));
   if (!status && (status.error().code == Code::kFull || status.error().code == Code::kIo)) {
     if (status.error().code == Code::kFull) hooks_.met_full_disk();
+    database.awaits_retry = true;
     loop_.post_at(env_.now() + kRetry, [this, id] {
       const auto again = databases_.find(id);
       if (again == databases_.end()) return;
-      again->second.busy = false;
+      cancel_retry(again->second);
       pump(id);
     });
     return;
@@ -456,7 +457,7 @@ void ApplyQueue::done(DatabaseId id, const Status& status) {
 void ApplyQueue::stop(DatabaseId id, const base::Error& why) {
   Database& database = databases_[id];
   database.stopped = true;
-  database.busy = false;
+  database.busy = database.awaits_retry = false;
   database.state = why.code == Code::kForeignWrite ? pages::ImageState::kForeignWrite : pages::ImageState::kDiverged;
   const bool dropped = !database.items.empty() && database.items.back().effect == Effect::kDrop;
   std::deque<Item> items = std::exchange(database.items, {});
@@ -490,12 +491,39 @@ void ApplyQueue::notice_stopped() {
   }
 }
 
+// A publication without room may fail for ever. So a snapshot does not wait for it.
+void ApplyQueue::cancel_retry(Database& database) {
+  if (std::exchange(database.awaits_retry, false)) database.busy = false;
+}
+
 bool ApplyQueue::distrust(DatabaseId id, const base::Error& why) {
   const auto found = databases_.find(id);
   if (found == databases_.end() || found->second.stopped) return true;
+  cancel_retry(found->second);
   if (found->second.busy) return false;
   stop(id, why);
   return true;
+}
+
+void ApplyQueue::discard(DatabaseId id) {
+  const auto found = databases_.find(id);
+  if (halted_ || found == databases_.end()) return;
+  Database& database = found->second;
+  cancel_retry(database);
+  if (database.busy || !database.image) return;
+  if (!database.stopped) stop(id, base::make_error(Code::kDropped, "the snapshot does not have it"));
+  if (database.busy) return;  // its drop was queued, and has begun
+  const SharedImage image = std::exchange(database.image, nullptr);
+  database.busy = true;
+  show(id);
+  image->drop([this, id, image](const Status&) {
+    loop_.post([this, id, image] {
+      const auto again = databases_.find(id);
+      if (halted_ || again == databases_.end()) return;
+      again->second.busy = false;
+      pump(id);
+    });
+  });
 }
 
 void ApplyQueue::resume(DatabaseId id, base::LogId at) {

@@ -78,6 +78,9 @@ class ApplyQueue {
   void notice_stopped();
   // Stops a database whose files are not to be relied on. False: something is being published into it; try again.
   bool distrust(base::DatabaseId id, const base::Error& why);
+  // Removes the files of a database that the cluster has dropped, before the drop has come here. It stays stopped until then.
+  // It does nothing while a publication runs.
+  void discard(base::DatabaseId id);
   // Bytes of the WAL (about) that a database has got since the last call for it.
   std::uint64_t take_frames(base::DatabaseId id);
   // A database with a backlog pauses when take_frames() would return `bytes` or more. It calls `reached`, and goes on
@@ -112,6 +115,7 @@ class ApplyQueue {
     base::LogId applied;
     bool busy = false;
     bool stopped = false;
+    bool awaits_retry = false;  // it is busy, but nothing runs
     pages::ImageState state = pages::ImageState::kOk;
     std::uint64_t frame_bytes = 0;
     std::deque<Item> items;
@@ -124,6 +128,7 @@ class ApplyQueue {
     std::uint64_t frame_bytes = 0;
   };
   using InstallingPtr = std::shared_ptr<Installing>;
+  static void cancel_retry(Database& database);
   void add_reopened(const CatalogueRow& row, SharedImage image);
   void make_way(const InstallingPtr& installing);
   void make_files(const InstallingPtr& installing);

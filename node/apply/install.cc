@@ -77,6 +77,7 @@ void ApplyQueue::make_way(const InstallingPtr& installing) {
   for (const DatabaseId id : namesakes) {
     if (id == installing->row.id) continue;
     const SharedImage image = databases_.at(id).image;
+    if (!image && databases_.at(id).busy) return loop_.post_at(env_.now() + kInstallRetry, again);  // see discard()
     databases_.erase(id);
     show(id);
     if (!image) break;
@@ -84,6 +85,7 @@ void ApplyQueue::make_way(const InstallingPtr& installing) {
     return;
   }
   Database& database = databases_[installing->row.id];
+  cancel_retry(database);
   if (database.busy) return loop_.post_at(env_.now() + kInstallRetry, again);
   database.name = installing->row.name;
   database.page_size = installing->row.page_size;

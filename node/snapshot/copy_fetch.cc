@@ -45,6 +45,7 @@ void CopyFetch::begin(base::NodeId source, std::optional<base::DatabaseId> only,
   done_ = std::move(done);
   only_ = only;
   resumes_ = false;
+  absent_.clear();
   ++attempt_;
   batch_max_ = kCopyBatchMax;
   moved_ = UINT64_MAX;
@@ -65,6 +66,9 @@ CopyStatus CopyFetch::progress() const {
 
 void CopyFetch::fail(const base::Error& why) {
   if (!running()) return;
+  // The installation would drop them, but the transfer needs their room first.
+  for (const base::DatabaseId db : std::exchange(absent_, {}))
+    if (why.code == base::Code::kFull) databases_.applying().discard(db);
   batch_.clear();
   link_.release();
   std::exchange(done_, nullptr)(why);
@@ -111,6 +115,9 @@ void CopyFetch::take_plan(CopyPlan plan) {
   std::vector<CatalogueRow>& rows = plan_.catalogue.rows;
   std::set<base::DatabaseId> planned;
   for (const CatalogueRow& row : rows) planned.insert(row.id);
+  absent_.clear();
+  for (const auto& [id, database] : databases_.ledger().databases())
+    if (!only_ && id.value <= plan_.catalogue.at.index.value && !planned.contains(id)) absent_.push_back(id);
   keep_spools(std::move(planned));
   if (only_) std::erase_if(rows, [this](const CatalogueRow& row) { return row.id != *only_; });
   left_.clear();

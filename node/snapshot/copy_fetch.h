@@ -95,8 +95,9 @@ class CopyFetch {
   // The round.
   CopyRound round_ = CopyRound::kMoving;
   CopyPlan plan_;
-  std::uint64_t moved_ = 0;         // pages
-  std::uint64_t moved_before_ = 0;  // in the round before
+  std::vector<base::DatabaseId> absent_;  // databases of this node that the sender has dropped
+  std::uint64_t moved_ = 0;               // pages
+  std::uint64_t moved_before_ = 0;        // in the round before
   std::deque<Turn> left_;
   std::map<base::DatabaseId, std::shared_ptr<DatabaseFetch>> batch_;  // shared with a step while it runs
   std::set<base::DatabaseId> dropped_;

@@ -121,7 +121,8 @@ void Upkeep::checkpoint(DatabaseId db, Micros idle) {
   wal.checkpointing = true;
   driver_.hold_synced([this, db, image](const Status& held) {
     if (!held) return;  // the node is at its end
-    image->checkpoint([this, db, image](const Status& status) {
+    image->checkpoint([this, db, image, pages = image->status().page_count](const Status& status) {
+      if (status) room_.checkpointed(db, pages);
       driver_.release_synced();
       wals_[db].checkpointing = false;
       const bool goes_on = !status && status.error().code == Code::kBusy;
@@ -163,8 +164,8 @@ void Upkeep::measure_volume() {
       const std::uint64_t before = budget_.segment_size();
       budget_.measured(*free, log_bytes);
       volume.bytes = std::min(*free, UINT64_MAX - log_bytes) + log_bytes;
-      volume.reserve =
-          std::min(budget_.segment_size(), site_.config.wal_size) + std::min(shared_file_.bytes(), volume.bytes / 8);
+      volume.segment_size = std::min(budget_.segment_size(), site_.config.wal_size);
+      volume.reserve = volume.segment_size + std::min(shared_file_.bytes(), volume.bytes / 8);
       room_.measured(std::move(volume));
       update_room();
       if (budget_.segment_size() == before) return;

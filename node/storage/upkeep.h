@@ -42,7 +42,10 @@ class Upkeep {
   // An entry was decided: what waited for the end of a chain may be done.
   void decided();
   // For Driver::Hooks. Entries can come faster than they are applied and synced. So appends wait while an outgrown log is made shorter.
-  [[nodiscard]] std::uint64_t batch_max() const { return outgrown() && (syncing_ || trimming_) ? 0 : budget_.step(); }
+  // They do not wait for an applier that has no room: one of them may be the drop that frees it.
+  [[nodiscard]] std::uint64_t batch_max() const {
+    return outgrown() && (trimming_ || (syncing_ && !room_.cannot_publish())) ? 0 : budget_.step();
+  }
 
   // Syncs every database; the index up to which SQLite's own files are durable. Calls that come while a round runs share the next one.
   // `record`: what the next start may begin with is written as well; kCheaply: not when that is large and little has happened since.

@@ -77,14 +77,22 @@ std::map<base::DatabaseId, std::string> ChainRoom::wals_to_measure(const std::ve
   return paths;
 }
 
+bool ChainRoom::cannot_publish() const {
+  return disk_.full() && databases_.applying().applied() < databases_.ledger().at().index;
+}
+
 // It counts as free what a compaction or a checkpoint will free. So it refuses only what no wait would let in.
 ChainRoom::Credit ChainRoom::own_credit() const {
   const Ledger& ledger = databases_.ledger();
   Credit credit{ledger.at().index, 0, driver_.has_core() ? driver_.core().term() : base::Term{}, site_.now()};
+  if (cannot_publish()) return credit;
   std::uint64_t room = std::min(volume_.bytes, UINT64_MAX / 4);
   for (const auto& [db, size] : volume_.wals)
     if (size > site_.config.wal_file_max && !ledger.chained().contains(db)) room += size;
   room = excess(room, volume_.reserve);
+  for (const auto& [db, pages] : file_pages_)  // the next checkpoint needs that
+    if (const Ledger::Database* const database = ledger.find(db))
+      room = excess(room, excess(database->size, pages) * database->page_size);
   // A part takes its bytes twice, in the log and in the -wal, unless that file is long enough already.
   std::uint64_t spare_in_wals = ledger.chain_open() ? 0 : room;
   if (ledger.chain_open()) room = excess(room, excess(bytes_after(compactable_), bytes_after(credit.after)));
@@ -99,7 +107,10 @@ ChainRoom::Credit ChainRoom::own_credit() const {
       spare_in_wals += excess(wal, bytes);
     }
   }
-  credit.bytes = std::min(room, (room + spare_in_wals) / 2);
+  // The log leaves up to a part unused at the end of every second segment, and of every third one if a part fills a segment.
+  const std::uint64_t parts =
+      std::max<std::uint64_t>(2, 2 * std::max(volume_.segment_size / kMiB, std::uint64_t{1}) - 1);
+  credit.bytes = std::min(room / (parts + 1) * parts, (room + spare_in_wals) / (2 * parts + 1) * parts);
   return credit;
 }
 
@@ -111,7 +122,19 @@ bool ChainRoom::is_over_budget() const {
   return bytes_after(compactable_) > std::min(site_.config.log_keep, volume_.bytes / 3);
 }
 
+void ChainRoom::checkpointed(base::DatabaseId db, pages::PageNo pages) {
+  const auto found = file_pages_.find(db);
+  const Ledger::Database* const database = databases_.ledger().find(db);
+  if (found == file_pages_.end()) return;
+  found->second = pages;
+  if (database == nullptr || database->size <= pages) file_pages_.erase(found);
+}
+
 void ChainRoom::update(Index compactable, Index floor) {
+  std::erase_if(file_pages_, [this](const auto& each) { return databases_.ledger().find(each.first) == nullptr; });
+  for (const auto& [db, bytes] : databases_.ledger().chained())
+    if (const Ledger::Database* const database = databases_.ledger().find(db))
+      file_pages_.try_emplace(db, database->size);
   compactable_ = compactable;
   while (totals_.size() > 1 && totals_[1].first <= floor) totals_.pop_front();
   if (!databases_.ledger().chain_open()) has_given_up_ = false;
@@ -181,7 +204,8 @@ bool ChainRoom::takes(const raft::Message& message) {
   for (const base::Entry& entry : request->entries)
     if (entry.id.index > last && is_part(entry)) bytes += entry.size();
   Credit credit = bytes > 0 ? own_credit() : Credit{};
-  credit.bytes += kFollowerSlack;
+  if (credit.bytes > 0)
+    credit.bytes += kFollowerSlack;  // without credit, the slack would let in one part after the other
   if (bytes > 0 && !covers(credit, bytes)) {
     if (!refused_since_) refused_since_ = site_.now();
     if (site_.now() - *refused_since_ < kRefusedMin) return false;

@@ -25,8 +25,9 @@ namespace node {
 class ChainRoom {
  public:
   struct Volume {
-    std::uint64_t bytes = UINT64_MAX;                // free, or of the log
-    std::uint64_t reserve = 0;                       // of these: for an abort and a sync point
+    std::uint64_t bytes = UINT64_MAX;  // free, or of the log
+    std::uint64_t reserve = 0;         // of these: for an abort and a sync point
+    std::uint64_t segment_size = 0;
     std::map<base::DatabaseId, std::uint64_t> wals;  // sizes of -wal files
   };
   // `log`: as the start has found it. `fell_behind`: this node needs a snapshot.
@@ -39,9 +40,13 @@ class ChainRoom {
   [[nodiscard]] std::map<base::DatabaseId, std::string> wals_to_measure(
       const std::vector<base::DatabaseId>& open) const;
   void measured(Volume volume) { volume_ = std::move(volume); }
+  // The file of that database has this many pages now.
+  void checkpointed(base::DatabaseId db, pages::PageNo pages);
   // After each decided entry, and at each tick. The log can be compacted up to `compactable`, and begins after `floor`.
   void update(base::Index compactable, base::Index floor);
 
+  // The applier waits for room, so no sync point can end and the log cannot shrink.
+  [[nodiscard]] bool cannot_publish() const;
   // Open chains keep more log from compaction than the log's budget.
   [[nodiscard]] bool is_over_budget() const;
 
@@ -77,6 +82,8 @@ class ChainRoom {
   base::Index compactable_;
   std::uint64_t total_ = 0;                                   // bytes of all entries so far
   std::deque<std::pair<base::Index, std::uint64_t>> totals_;  // total_ at an index, now and then; never empty
+  std::map<base::DatabaseId, pages::PageNo>
+      file_pages_;  // of databases that a chain may have made longer than their file
   std::map<base::NodeId, Credit> credits_;
   std::optional<Credit> told_;
   std::optional<base::Micros> refused_since_;

@@ -120,5 +120,22 @@ def drop_overtakes_a_transaction_without_room(workspace):
     full.run("status", "--wait", "healthy")
 
 
-SCENES = scenes(slow=(small_majority_refuses, small_leader_refuses, small_minority_recovers_after_the_drop, single_node_refuses,
+def growing_database_stops_no_other(workspace):
+    """Each transaction commits or is refused. At some point the followers have the log of one, but no room for its frames."""
+    with with_small(workspace, 3, (2, 3)) as cluster:
+        leader = cluster.servers[0]
+        leader.execute("CREATE TABLE t(v)", db="large.db")
+        refusals = 0
+        for megabytes in (10, 6, 6, 6, 3, 3, 3, 3, 3):
+            said = leader.run("shell", "large.db", f"INSERT INTO t {rows(megabytes)}", check=False).stderr
+            assert said == "" or "full" in said, said
+            refusals += said != ""
+            leader.execute("INSERT INTO small VALUES (1)")
+        assert refusals > 0
+        leader.execute("SELECT hql_drop_database('large.db')")
+        all_work(cluster)
+
+
+SCENES = scenes(slow=(growing_database_stops_no_other,
+                      small_majority_refuses, small_leader_refuses, small_minority_recovers_after_the_drop, single_node_refuses,
                       overlapping_commits_leave_no_node_full, drop_overtakes_a_transaction_without_room))
