@@ -13,6 +13,8 @@ base::Term restore_term(node::Node& node);
 using node::restore_term;
 // Unlike node::was_restored(), false if the setting found no backup, or found data.
 bool began_with_restore(cache::State& shared);
+// The counter exists if that restore read what lay beneath a volume that was not mounted.
+inline constexpr char kRestoredUnmounted[] = "hiqlite:restored-unmounted";
 // Why no backup is made meanwhile.
 base::Error restore_is_unfinished();
 

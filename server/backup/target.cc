@@ -283,7 +283,11 @@ void Target::warn_if_unrestored(const node::NodeStatus& status) {
   // Without data, `latest_or_empty` may still restore a volume that came late.
   const bool has_setting = node::was_restored(*shared) || !params_.config.backup_restore.empty();
   if (knows_origin_ || (has_setting && !is_worth_a_backup(node_))) return;
-  if (std::exchange(knows_origin_, true) || began_with_restore(*shared) || status.was_forced) return;
+  // The volume may bring newer backups than those beneath its mount point.
+  const bool lacked_volume = shared->counters().get(kRestoredUnmounted).has_value();
+  if (lacked_volume && !catalog_.store().check_mounted()) return;
+  if (std::exchange(knows_origin_, true) || (began_with_restore(*shared) && !lacked_volume) || status.was_forced)
+    return;
   const std::string text = catalog_.store().name() +
                            " has backups of another cluster, and this cluster has begun without them. Its own backups "
                            "can become the \"latest\". For the earlier data, start with empty data directories and "

@@ -362,6 +362,7 @@ Status ClusterRestore::write_databases() {
     return write_file(path, "this backup of Hiqlite");
   }
   if (!setting_.file.empty()) return write_file(setting_.file, "this file");
+  const bool is_unmounted = setting_.id.empty() && !target().store().check_mounted();
   HQL_ASSIGN(restored, site_.restore(base::posix_env(), target(), work.path(), wish_of(setting_)));
   for (const auto& [name, path] : restored.files) {
     HQL_TRY(is_newest());
@@ -371,6 +372,7 @@ Status ClusterRestore::write_databases() {
   }
   HQL_TRY(is_newest());
   HQL_TRY(write_shared(*restored.shared));
+  if (is_unmounted) HQL_TRY(add(backup::kRestoredUnmounted, 1));
   tell("the cluster begins with " + std::to_string(restored.files.size()) + " databases of cluster " +
        base::hex16(restored.cluster) + ", as they were at " + base::time_text(restored.time));
   for (const std::string& note : restored.notes) node_.note("backup", note);

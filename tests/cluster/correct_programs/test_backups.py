@@ -54,6 +54,23 @@ def volume_of_fstab_comes_late(release, workspace):
     server.stop()
 
 
+def volume_after_the_wait_is_reported(release, workspace):
+    server, point = node(release, workspace, "latest")
+    fstab, volume = Path(workspace.path, "fstab"), Path(workspace.path, "volume")
+    fstab.write_text(f"LABEL=late-disk {point} ext4 defaults,nofail 0 2\n")
+    volume.mkdir()
+    back_up_and_lose(server, "old")
+    mounted, warning = with_mounts({"/etc/fstab": fstab, point: volume}), "this cluster has begun without them"
+    back_up_and_lose(server, "new", before=mounted)
+    assert value_of(server.start(before=with_mounts({"/etc/fstab": fstab}))) == "old"
+    server.run("backup")
+    server.stop()
+    assert warning not in server.tail(1000)
+    server.start(before=mounted).run("backup")
+    wait_until(lambda: warning in server.tail(1000), "the warning")
+    server.stop()
+
+
 def emptied_cluster_stays_empty(release, workspace):
     """It began empty with `latest_or_empty`, so the backups in its folder are its own."""
     server, _ = node(release, workspace, "latest_or_empty")
@@ -67,5 +84,6 @@ def emptied_cluster_stays_empty(release, workspace):
     server.stop()
 
 
-SCENES = correct_programs({leftover_line_in_fstab: ("0.4",), volume_of_fstab_comes_late: ("0.5",), emptied_cluster_stays_empty: ("0.5",)},
-                          slow=(leftover_line_in_fstab, volume_of_fstab_comes_late))
+SCENES = correct_programs({leftover_line_in_fstab: ("0.4",), volume_of_fstab_comes_late: ("0.5",), emptied_cluster_stays_empty: ("0.5",),
+                           volume_after_the_wait_is_reported: ()},
+                          slow=(volume_after_the_wait_is_reported, leftover_line_in_fstab, volume_of_fstab_comes_late))
