@@ -156,7 +156,7 @@ int open_database(Server& server, std::uint64_t folder, int flags) {
   Folders::Database& database = server.folders.database_of(folder);
   if ((flags & O_TRUNC) != 0 && database.local.size().value_or(0) != 0) {
     database.shared.tell(
-        "the program overwrites the file, which would not be replicated; use `hiqlite import --db NAME --replace`");
+        "the program overwrites the file, which would not be replicated; use `hiqlite import --replace --db NAME`");
     return EPERM;
   }
   database.shared.touch();

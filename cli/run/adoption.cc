@@ -136,6 +136,8 @@ base::Status check_origin(const MappedPath& mapped, const std::string& data_dir)
 
 base::Status check_file(const Parsed& parsed, const MappedPath& mapped) {
   if (vfs::look_at(mapped.path) != AtPath::kOther || parsed.has("import")) return {};
+  if (const std::string damage = vfs::damage_of_placeholder(mapped.path); !damage.empty())
+    return base::make_error(base::Code::kExists, mapped.given + damage);
   return base::make_error(base::Code::kExists, mapped.given +
                                                    " exists and is not replicated. Add --import to adopt it; the "
                                                    "original is kept. Or move it away");

@@ -555,6 +555,8 @@ base::Status PathGuard::check_one(Guarded& guarded) {
   base::Status verdict = judge(guarded);
   if (verdict || (!guarded.exists && !guarded.has_placeholder)) return verdict;
   kill_program_();
+  if (const std::string damage = vfs::damage_of_placeholder(guarded.place); !damage.empty())
+    return base::make_error(verdict.error().code, guarded.mapped.given + damage);
   const std::filesystem::path folder = std::filesystem::path(guarded.place).parent_path();
   std::error_code missing;
   const bool had_folder = std::filesystem::exists(folder, missing);

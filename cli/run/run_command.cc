@@ -114,9 +114,11 @@ class Launch {
     for (base::Micros pause = kRestartPauseMin;; pause = std::min(2 * pause, kRestartPauseMax)) {
       const base::Micros began = base::now();
       const Ending ended = attempt();
-      if (ended.code != 0 && !supervisor_.ending() && supervisor_.stop_signal() == 0)
+      const bool was_started = ended.code != 126 && ended.code != 127;  // as shells say it
+      if (ended.code != 0 && was_started && !supervisor_.ending() && supervisor_.stop_signal() == 0)
         if (const std::string folder = supervisor_.make_folders(); !folder.empty())
-          say(what + " has failed, and may have needed the folder " + folder + " before its first open. It exists now");
+          say(what + " has failed, and may have needed the folder " + folder +
+              " before its first open. It exists now; an installer that creates it needs it removed first");
       if (ended.code == 0 || !parsed_.has("restart") || supervisor_.ending() || supervisor_.stop_signal() != 0)
         return ended;
       if (base::now() - began > kRestartPauseMax) pause = kRestartPauseMin;

@@ -169,7 +169,7 @@ int run_import(const Parsed& parsed) {
     const auto allow = [&](transfer::Format format) {
       return format == transfer::Format::kSqlite ? refuse_other_database(path, session.config) : base::ok();
     };
-    if (options->replace && options->preview == transfer::Preview::kNo && !parsed.has("db")) import.allow = allow;
+    if (options->replace && !parsed.has("db")) import.allow = allow;
     // A statement can take many times its length. Under a cgroup's limit no allocation fails: the kernel kills the process.
     session.supervisor.hold = [](std::size_t bytes) {
       sqlite3_hard_heap_limit64(transfer::memory_for_rows() - static_cast<std::int64_t>(bytes));

@@ -60,7 +60,8 @@ bool open_temporary_database(sqlite3* db) {
 // For a connection whose authorizer hides the pragma. sqlite3_blob_open() asks no authorizer, and OP_Transaction refuses it under
 // query_only. It tries a row of the temporary schema that cannot exist, so it changes nothing and locks no file. Nothing: another error.
 std::optional<bool> refuses_writes(sqlite3* db) {
-  if (!open_temporary_database(db)) return std::nullopt;
+  if (sqlite3_blob_open == nullptr || sqlite3_blob_close == nullptr || !open_temporary_database(db))
+    return std::nullopt;
   sqlite3_blob* blob = nullptr;
   const int rc = sqlite3_blob_open(db, "temp", "sqlite_temp_master", "sql", -1, 1, &blob);
   if (rc == SQLITE_OK) sqlite3_blob_close(blob);

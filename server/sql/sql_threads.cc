@@ -42,8 +42,10 @@ base::Result<SqlThreads::Place*> SqlThreads::find(const std::string& baton) {
                               " s, or the node was restarted; what it had not committed was rolled back, run it again");
 }
 
+// A user without full access has its share, and so leaves threads to the others anyway.
 std::size_t SqlThreads::threads_max() const {
-  const auto slow = std::count_if(places_.begin(), places_.end(), [](const auto& place) { return place->is_slow; });
+  const auto slow = std::count_if(places_.begin(), places_.end(),
+                                  [](const auto& place) { return place->is_slow && place->user == nullptr; });
   return kind_.threads_max + std::min(static_cast<std::size_t>(slow), kind_.slow_max);
 }
 

@@ -146,7 +146,8 @@ def status_exec_and_shell(workspace):
         assert [each["name"] for each in json.loads(run("status", "-c", config, "--field", "databases").stdout)] == ["hiqlite.db", "second.db"]
 
         assert run("shell", "-c", config, "hiqlite.db", "SELECT count(*) FROM t").stdout == "3\n"
-        done = run("shell", "-c", config, stdin="SELECT hql_execute('INSERT INTO t(name) VALUES (?1)', 'd');\nSELECT name FROM t WHERE id = 4;\n"
+        done = run("shell", "-c", config, "--db", "hiqlite.db",
+                   stdin="SELECT hql_execute('INSERT INTO t(name) VALUES (?1)', 'd');\nSELECT name FROM t WHERE id = 4;\n"
                    "SELECT json_extract(hql_status(), '$.node_id');\nSELECT count(*) FROM hql_members;\n")
         assert done.stdout == "1\nd\n1\n1\n" and not done.stderr, done
         done = run("shell", "-c", config, "hiqlite.db", "BEGIN; INSERT INTO t(name) VALUES ('plain'); COMMIT")

@@ -128,6 +128,19 @@ bool is_incomplete(const std::string& path) {
          (S_ISREG(info.st_mode) && info.st_size < kPlaceholderSize && info.st_size != kReservationSize);
 }
 
+std::string damage_of_placeholder(const std::string& path) {
+  constexpr std::string_view kBeginning = kBeforeDatabase.substr(0, kBeforeDatabase.find('.'));
+  if (look_at(path) != AtPath::kOther) return "";
+  struct stat info {};
+  if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode) || info.st_size % 512 == 0)
+    return "";  // a SQLite file has whole pages
+  const auto bytes = base::read_file(base::posix_env(), path, 4 * kPlaceholderSize);
+  if (!bytes || !base::text_of(*bytes).starts_with(kBeginning)) return "";
+  return " is a damaged copy of a placeholder, as Git makes with other line ends. The database has its data; delete "
+         "that "
+         "file, and leave it out of deployments";
+}
+
 bool is_mount_point(const std::string& path) {
   struct stat info {};
   return ::stat(path.c_str(), &info) == 0 && (info.st_mode & kMountPointBit) != 0;

@@ -33,6 +33,8 @@ inline bool is_missing(AtPath found) { return found == AtPath::kNothing || found
 inline constexpr base::Micros kCopyWaitMax = 2 * base::kSecond;
 // The file is missing, or too short for a placeholder.
 bool is_incomplete(const std::string& path);
+// Empty, unless the file is a placeholder that was cut short or got other line ends. Then it says so, and what to do.
+std::string damage_of_placeholder(const std::string& path);
 // The mount sets this bit on a reservation that it covers. That reservation becomes a placeholder without a rename.
 inline constexpr mode_t kMountPointBit = S_ISVTX;
 bool is_mount_point(const std::string& path);

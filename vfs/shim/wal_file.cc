@@ -62,9 +62,10 @@ Place place_of(const ShimConnection& connection, sqlite3_int64 offset) {
 
 int refuse_file(ShimConnection& connection, const base::Error& error) {
   if (error.code == base::Code::kFull) connection.node->gate().met_full_disk();
-  return report(&connection, base::make_error(error.code, "database " + connection.name +
-                                                              ": the transaction does not fit into memory, and " +
-                                                              error.message + "; nothing was written"));
+  return report(&connection,
+                base::make_error(error.code, "database " + connection.name +
+                                                 ": the transaction does not fit into memory, and could not " +
+                                                 error.message + "; nothing was written"));
 }
 
 // The commit frame is complete when both its header and its page have arrived. SQLite may write either of them last.

@@ -193,9 +193,10 @@ Cell CsvValues::of_boolean_column(const CsvField& field) {
       return options_.raw ? text_of(field.text) : Cell{.type = SQLITE_TEXT, .text = text};
     if (const auto truth = options_.raw ? true_or_false_in(text) : boolean_in(text)) {
       if (!table_.is_new() && !column.habit.has_number && column.habit.word.empty() && !true_or_false_in(text))
-        report_.warnings.add("the BOOLEAN column " + cited(column.name) +
-                                 " has no value to go by, so words became 1 and 0; the option `raw` keeps them",
-                             line_);
+        report_.warnings.add(
+            "the BOOLEAN column " + cited(column.name) +
+                " has no 1, 0 or such word to go by, so words became 1 and 0; the option `raw` keeps them",
+            line_);
       return converted(Conversion::kBoolean, field, *truth);
     }
     if (text.empty() && !options_.raw) return converted(Conversion::kNull, field, {});

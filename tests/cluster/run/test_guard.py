@@ -189,6 +189,17 @@ def folders_come_with_the_first_open(workspace):
         machine.run(PYTHON, "-c", "import ctypes, os; ctypes.CDLL('./better_sqlite3.node'); os.stat('node')", db="node/d.db")
 
 
+def damaged_placeholder_is_named(workspace):
+    with served_machine(workspace) as machine:
+        machine.sql("CREATE TABLE t AS SELECT 1")
+        convert = "sed 's/$/\\r/' app.db > other; mv other app.db; sleep 600"
+        for words in (("sh", "-c", convert), ("true",)):
+            said = machine.run(*words, code=None).stderr
+            assert "damaged copy of a placeholder" in said and "--import" not in said, said
+        os.remove(machine.path("app.db"))
+        assert machine.sql("SELECT * FROM t") == ["1"]
+
+
 def full_pipe_blocks_no_open(workspace):
     """The preload library itself speaks only where it cannot load the extension."""
     with served_machine(workspace) as machine:
@@ -209,7 +220,7 @@ except sqlite3.OperationalError:
 
 
 SCENES = scenes(empty_journals, sqlite_out_of_reach_is_no_template, deleted_file_without_the_launcher, reads_of_several_shells_overlap,
-                full_pipe_blocks_no_open,
+                full_pipe_blocks_no_open, damaged_placeholder_is_named,
                 slow=(deployments_beside_a_program_that_opens, job_starts_during_a_deployment, deleted_file_never_shows_its_rows,
                       own_reads_are_no_copies, folders_come_with_the_first_open,
                       *prepared(need_mount, deployments_beside_the_mount, empty_journals_on_the_mount)))

@@ -80,8 +80,11 @@ def dropped_database(workspace):
             read("SELECT * FROM t")
         assert open_files(server.process.pid, "hiqlite.db")
         python.ask("SELECT hql_drop_database('hiqlite.db')")
-        wait_until(lambda: rqlite(api, "/db/other.db/query", "SELECT * FROM t") and not open_files(server.process.pid, "hiqlite.db"),
+        # One descriptor locks the file against first reads, while the program's connection "app" has it open.
+        wait_until(lambda: rqlite(api, "/db/other.db/query", "SELECT * FROM t") and len(open_files(server.process.pid, "hiqlite.db")) <= 1,
                    "the files to be closed, also by a thread that stays busy")
+        python.kill()
+        wait_until(lambda: not open_files(server.process.pid, "hiqlite.db"), "the last descriptor to be closed")
 
 
 SCENES = scenes(analyze_by_others, pragma_optimize, slow=(dropped_database,))
