@@ -304,6 +304,20 @@ TEST_F(LogTest, DiskFull_ReadySegmentsLeft_FullBeforeTheLastIsUsedAndAcceptedAga
   open();
 }
 
+TEST_F(LogTest, DiskFull_Reset_FreesTheRoomThatItNeeds) {
+  open();
+  for (int i = 0; i < 40; ++i) ASSERT_TRUE(append(entries(1, 7000)));
+  env_.set_space(env_.used());
+  for (int left = 100; append(entries(1, 10)); --left) ASSERT_GT(left, 0);
+  const LogId snapshot{Term(9), Index(1000)};
+  ASSERT_TRUE(log_->reset(snapshot, 0));
+  log_.reset();
+  const auto opened = wal::Log::open(env_, options_);
+  ASSERT_TRUE(opened) << opened.error().message;
+  EXPECT_EQ(opened->recovered.floor, snapshot);
+  EXPECT_TRUE(opened->recovered.entries.empty());
+}
+
 TEST_F(LogTest, DiskFull_InTheMiddleOfAFragmentedAppend_NothingIsRemembered) {
   open();
   ASSERT_TRUE(append(entries(2, 100)));
