@@ -117,8 +117,10 @@ class Launch {
       const bool was_started = ended.code != 126 && ended.code != 127;  // as shells say it
       if (ended.code != 0 && was_started && !supervisor_.ending() && supervisor_.stop_signal() == 0)
         if (const std::string folder = supervisor_.make_folders(); !folder.empty())
-          say(what + " has failed, and may have needed the folder " + folder +
-              " before its first open. It exists now; an installer that creates it needs it removed first");
+          say((what + " has failed, and may have needed the folder ")
+                  .append(folder)
+                  .append(
+                      " before its first open. It exists now; an installer that creates it needs it removed first"));
       if (ended.code == 0 || !parsed_.has("restart") || supervisor_.ending() || supervisor_.stop_signal() != 0)
         return ended;
       if (base::now() - began > kRestartPauseMax) pause = kRestartPauseMin;

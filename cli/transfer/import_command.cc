@@ -62,6 +62,12 @@ std::string source_of(const std::string& given) {
   return given == "-" && has_wal ? real : given;
 }
 
+base::Error is_named_like(const std::string& name, const std::string& target) {
+  return base::make_error(base::Code::kArgument, "the file is named like the database " + name +
+                                                     ", but would replace " + target + "; add --db " + name +
+                                                     ", or --db " + target);
+}
+
 // `import --replace saved/shop.db` is probably meant for shop.db, and so are shop.db.gz and shop.db.bak.
 base::Status refuse_other_database(const std::string& path, const node::Config& config) {
   const auto timeout_ms = static_cast<std::uint32_t>(config.commit_timeout_ms);
@@ -70,10 +76,7 @@ base::Status refuse_other_database(const std::string& path, const node::Config& 
   for (std::string name = file.substr(file.rfind('/') + 1); name != config.filename_db; name.erase(name.rfind('.'))) {
     if (pages::valid_database_name(name)) {
       HQL_ASSIGN(exists, rpc::find_database(ask, name, vfs::Purpose::kImport, timeout_ms).exists());
-      if (exists)
-        return base::make_error(base::Code::kArgument, "the file is named like the database " + name +
-                                                           ", but would replace " + config.filename_db + "; add --db " +
-                                                           name + ", or --db " + config.filename_db);
+      if (exists) return is_named_like(name, config.filename_db);
     }
     if (name.find('.') == std::string::npos) break;
   }
