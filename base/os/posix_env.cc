@@ -208,7 +208,7 @@ class PosixEnv final : public Env {
     const bool is_large = ::lstat(path.c_str(), &info) == 0 && S_ISREG(info.st_mode) && info.st_nlink == 1 &&
                           info.st_size > kFreeStepsFrom;
     const int fd = is_large ? open_tracked(path.c_str(), O_RDWR | O_NOFOLLOW) : -1;
-    const Status removed = std::remove(path.c_str()) == 0 ? ok() : failed(errno, "remove", path);
+    Status removed = std::remove(path.c_str()) == 0 ? ok() : failed(errno, "remove", path);
     if (fd >= 0) free_in_steps(fd);
     return removed;
   }

@@ -36,6 +36,14 @@ std::string unknown_in(base::ByteView payload) {
   return !header || cache::decode_joined(header->joined) ? "" : "a command";
 }
 
+base::Error other_content(base::LogId entry, base::LogId parent) {
+  return base::make_error(
+      base::Code::kDiverged,
+      "entry " + text(entry) + " was made on other content than this node has at " + text(parent) +
+          ": a data_dir was restored from a copy, or lost acknowledged entries. This node applies no more "
+          "transactions of that history; save its files, and start the outdated node with an empty data_dir");
+}
+
 }  // namespace
 
 std::string describe_failed(const Decision& decision) {
@@ -223,12 +231,7 @@ void Ledger::decide_tx(const base::Entry& entry, Decision& decision) {
   }
   if (header->digest_before != database.digest && !unchecked) {
     make_void(decision, "digest before is not the last transaction's digest after");
-    decision.refusal = base::make_error(
-        base::Code::kDiverged,
-        "entry " + text(entry.id) + " was made on other content than this node has at " + text(database.last) +
-            ": a data_dir was restored from a copy, or lost acknowledged entries. This node applies no more "
-            "transactions of that history; save its files, and start the outdated node with an empty data_dir");
-    diverged_[header->db] = *decision.refusal;
+    decision.refusal = diverged_[header->db] = other_content(entry.id, database.last);
     return;
   }
   diverged_.erase(header->db);
