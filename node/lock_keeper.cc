@@ -76,9 +76,10 @@ bool LockKeeper::is_asking(std::uint64_t connection, const std::string& key) con
   const auto asks = [&](const SharedWaiter& waiter) {
     return waiter->wish.connection == connection && waiter->wish.key == key;
   };
+  const auto queues = [&asks](const auto& each) { return asks(each.second); };
   return std::any_of(asking_.begin(), asking_.end(), asks) ||
          std::any_of(catching_up_.begin(), catching_up_.end(), asks) ||
-         std::any_of(waiting_.begin(), waiting_.end(), [&asks](const auto& each) { return asks(each.second); });
+         std::any_of(waiting_.begin(), waiting_.end(), queues) || std::any_of(leaving_.begin(), leaving_.end(), queues);
 }
 
 void LockKeeper::free_unheard() {
@@ -156,7 +157,7 @@ void LockKeeper::give_up_place(std::uint64_t ticket, std::function<void(const Sh
   const auto it = waiting_.find(ticket);
   const SharedWaiter waiter = it->second;
   waiting_.erase(it);
-  leaving_.insert(ticket);
+  leaving_[ticket] = waiter;
   statements_.begin(cache::LeaveQueue{waiter->wish.key, ticket}, site_.now() + kCommandMax,
                     [this, ticket, waiter, gone = std::move(gone)](const base::Result<ExecuteReply>& reply) {
                       // Not yet: the same entry may have granted it, and granted() hears of that next.

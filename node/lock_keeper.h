@@ -72,7 +72,8 @@ class LockKeeper {
   std::set<SharedWaiter> catching_up_;             // they have the lock, and wait for the rows of its earlier holders
   std::set<SharedWaiter> asking_;                  // their place in the log is not known yet
   std::map<std::uint64_t, SharedWaiter> waiting_;  // by ticket
-  std::set<std::uint64_t> leaving_;  // tickets whose place is being given up: the answer to that says who has the lock
+  // By ticket, while its place is being given up: the answer to that says who has the lock.
+  std::map<std::uint64_t, SharedWaiter> leaving_;
   std::set<std::uint64_t> connections_;  // that have wanted a lock
   // The log may grant a lock whose call has ended without one: its outcome was unknown, or nobody waits any more.
   struct Doubt {

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "cache/state.h"
+#include "tests/sim/brief/brief_faults.h"
 #include "tests/sim/cluster.h"
 
 namespace {
@@ -157,6 +158,27 @@ TEST_F(LockKeeperTest, WaitThatEndsWithTheGrant_KeepsTheLockThatItTellsOf) {
   expect_answer(waiter);
   ASSERT_TRUE(waiter.token);
   cluster.run_for(2 * kSecond);
+  EXPECT_TRUE(cluster.node(follower)->shared()->holds("job", *waiter.token));
+}
+
+// An interrupted wait may leave a lock that nobody knows, which the node gives back. The grant of the next wait looks alike.
+TEST_F(LockKeeperTest, WaitThatEndsWithTheGrantAfterAnInterruptedOne_KeepsTheLock) {
+  const NodeId leader = cluster.leader();
+  Answer holder, interrupted, waiter;
+  lock(leader, 1, 0, holder);
+  expect_answer(holder);
+  lock(follower, 2, 3600 * kSecond, interrupted);
+  cluster.run_for(kSecond / 10);
+  cluster.node(follower)->stop_waiting(2);
+  cluster.run_for(kSecond / 10);
+  lock(follower, 2, kSecond / 2, waiter);
+  cluster.run_for(kSecond / 3);
+  for (const NodeId id : cluster.ids()) sim::delay_syncs(cluster, id, kSecond / 3, 2 * kSecond);
+  cluster.node(leader)->apply(cache::Unlock{"job", *holder.token}, cluster.node(leader)->now() + 5 * kSecond,
+                              [](const auto&) {});
+  expect_answer(waiter);
+  ASSERT_TRUE(waiter.token);
+  cluster.run_for(4 * kSecond);
   EXPECT_TRUE(cluster.node(follower)->shared()->holds("job", *waiter.token));
 }
 
