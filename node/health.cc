@@ -28,7 +28,6 @@ void Health::tick() {
   // After a forced bootstrap the log may end before the answer of a former leader.
   if (measuring_ && measuring_->committed && measuring_->term != driver_.core().term()) measuring_.reset();
   watch_commits();
-  if (!contradicted_at_ && driver_.core().status().contradicted) contradicted_at_ = commit_;
   watch_databases();
 }
 
@@ -87,6 +86,7 @@ void Health::watch_commits() {
   if (raft.commit != commit_ || raft.last.index <= raft.commit || !raft.leader || committed_at_ == 0)
     committed_at_ = site_.now();
   commit_ = raft.commit;
+  if (!contradicted_at_ && raft.contradicted) contradicted_at_ = commit_;
   commits_stall_ = site_.now() - committed_at_ > limit();
 }
 

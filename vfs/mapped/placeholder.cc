@@ -137,8 +137,7 @@ std::string damage_of_placeholder(const std::string& path) {
   const auto bytes = base::read_file(base::posix_env(), path, 4 * kPlaceholderSize);
   if (!bytes || !base::text_of(*bytes).starts_with(kBeginning)) return "";
   return " is a damaged copy of a placeholder, as Git makes with other line ends. The database has its data; delete "
-         "that "
-         "file, and leave it out of deployments";
+         "that file, and leave it out of deployments";
 }
 
 bool is_mount_point(const std::string& path) {

@@ -38,8 +38,8 @@ def leftover_line_in_fstab(release, workspace):
     server.stop()
 
 
-def volume_of_fstab_comes_late(release, workspace):
-    """Its device is missing at first, as that of a leftover line is, and an older backup lies beneath it."""
+def late_volume(release, workspace):
+    """A blank node, and its mounts without and with the volume. The volume has the backup "new", and "old" lies beneath its mount point."""
     server, point = node(release, workspace, "latest")
     fstab, volume = Path(workspace.path, "fstab"), Path(workspace.path, "volume")
     fstab.write_text(f"LABEL=late-disk {point} ext4 defaults,nofail 0 2\n")
@@ -47,7 +47,13 @@ def volume_of_fstab_comes_late(release, workspace):
     back_up_and_lose(server, "old")
     mounted = with_mounts({"/etc/fstab": fstab, point: volume})
     back_up_and_lose(server, "new", before=mounted)
-    server.start(before=with_mounts({"/etc/fstab": fstab}))
+    return server, with_mounts({"/etc/fstab": fstab}), mounted
+
+
+def volume_of_fstab_comes_late(release, workspace):
+    """Its device is missing at first, as that of a leftover line is."""
+    server, unmounted, mounted = late_volume(release, workspace)
+    server.start(before=unmounted)
     wait_until(lambda: "which is not mounted" in server.status()["backup"]["error"], "the wait")
     server.stop()
     assert value_of(server.start(before=mounted)) == "new"
@@ -55,14 +61,9 @@ def volume_of_fstab_comes_late(release, workspace):
 
 
 def volume_after_the_wait_is_reported(release, workspace):
-    server, point = node(release, workspace, "latest")
-    fstab, volume = Path(workspace.path, "fstab"), Path(workspace.path, "volume")
-    fstab.write_text(f"LABEL=late-disk {point} ext4 defaults,nofail 0 2\n")
-    volume.mkdir()
-    back_up_and_lose(server, "old")
-    mounted, warning = with_mounts({"/etc/fstab": fstab, point: volume}), "this cluster has begun without them"
-    back_up_and_lose(server, "new", before=mounted)
-    assert value_of(server.start(before=with_mounts({"/etc/fstab": fstab}))) == "old"
+    server, unmounted, mounted = late_volume(release, workspace)
+    warning = "this cluster has begun without them"
+    assert value_of(server.start(before=unmounted)) == "old"
     server.run("backup")
     server.stop()
     assert warning not in server.tail(1000)
