@@ -134,7 +134,7 @@ function(hql_common_headers target owner)
 endfunction()
 
 # The files that have planted bugs (base/planted_bug.h), or include a header that has some: sim_planted has others in their place.
-set(HQL_PLANTED cache/caches.cc cache/locks.cc node/snapshot/catchup.cc node/forward/command_batch.cc node/storage/data_dir.cc node/driver.cc node/forward/forward.cc node/inboxes.cc
+set(HQL_PLANTED cache/caches.cc cache/locks.cc node/snapshot/catchup.cc node/session/time_entries.cc node/storage/data_dir.cc node/driver.cc node/forward/forward.cc node/inboxes.cc
     node/write/lease.cc node/write/lease_desk.cc node/write/lease_exchange.cc node/apply/ledger.cc node/cluster/lives.cc node/write/origins.cc node/storage/scrub.cc node/site.cc
     node/write/stuck_writers.cc node/storage/upkeep.cc raft/replication.cc raft/conditional_commit.cc raft/read_index.cc
     node/read/acknowledgements.cc node/read/freshness.cc node/read/lease_holders.cc node/read/read_lease.cc tests/sim/reader_work.cc

@@ -13,7 +13,7 @@ hql_library(node
     forward/command_batch.cc forward/earlier_commands.cc forward/execution.cc forward/execution_activity.cc
     forward/first_page.cc forward/forward.cc forward/statements.cc
     read/acknowledgements.cc read/freshness.cc read/lease_holders.cc read/lease_message.cc read/lease_time.cc read/read_lease.cc
-    session/deferred_renewals.cc session/renewal_message.cc session/renewals.cc
+    session/deferred_renewals.cc session/renewal_message.cc session/renewals.cc session/time_entries.cc
     snapshot/catchup.cc snapshot/copy.cc snapshot/copy_fetch.cc snapshot/copy_link.cc snapshot/copy_server.cc
     snapshot/database_fetch.cc snapshot/page_spool.cc
     storage/ahead.cc storage/data_dir.cc storage/disk_room.cc storage/format1.cc storage/held_data.cc storage/identity.cc storage/log_budget.cc

@@ -104,9 +104,11 @@ Core::State::State(Options given, Restored restored)
 
 void Core::State::tick(base::Micros elapsed) {
   ++now;
-  elapsed = std::max(elapsed, std::exchange(since_tick, 0));
+  elapsed = std::clamp(elapsed, std::exchange(since_tick, 0), options.peer_timeout_ticks * options.tick_micros);
+  since_entry = since_entry ? *since_entry + elapsed : 0;
   if (is_leader()) {
-    clock += std::clamp(elapsed, base::Micros{0}, options.peer_timeout_ticks * options.tick_micros);
+    clock += elapsed;
+    led_since_entry = *since_entry;
     tick_leader();
   } else {
     tick_follower();
@@ -166,7 +168,13 @@ void Core::State::step(Message message) {
       message.body);
 }
 
+void Core::State::restart_quiet_time() {
+  since_entry.reset();
+  led_since_entry = 0;
+}
+
 void Core::State::append(base::Entry entry, std::size_t size) {
+  restart_quiet_time();
   if (entry.kind == base::EntryKind::kConfig) {
     auto decoded = decode_configuration(base::view_of(entry.payload));
     CHECK(decoded.has_value());  // made by this node, or checked by well_formed()
@@ -360,6 +368,14 @@ void Core::peer_up(Member member) {
 }
 base::Micros Core::clock() const { return state_->clock + state_->since_tick; }
 LogId Core::last() const { return state_->log.last(); }
+base::Micros Core::unlogged_time() const { return state_->unlogged_time; }
+
+void Core::add_unlogged_time(base::Micros time) {
+  CHECK(state_->is_leader() && time >= 0 && time <= state_->unlogged_time);
+  state_->clock += time;
+  state_->unlogged_time = 0;
+}
+
 base::Micros Core::last_time() const { return state_->log.last_time(); }
 bool Core::has_deferred() const { return !state_->deferred.empty(); }
 std::uint64_t Core::confirmed_round() const { return state_->round_confirmed; }

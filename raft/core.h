@@ -140,7 +140,7 @@ class Core {
 
   // --- inputs -------------------------------------------------------------------------------------------------------
   // `elapsed`: the time since the last tick, by the caller's monotonic
-  // clock. It is used only for the time of a leader's entries (R17).
+  // clock. It is used only for the time of entries (R17).
   // At most one peer timeout of it counts, so that nothing expires because the leader's process was paused.
   void tick(base::Micros elapsed);
   // So much has passed since the last tick. Entries get that time, so that a point-in-time recovery can tell them apart,
@@ -153,6 +153,8 @@ class Core {
   // Errors, after which nothing was appended: kNotLeader (also
   // while a transfer runs), kFull (uncommitted limit), kTooLarge.
   base::Result<LogId> propose(base::EntryKind kind, base::SharedBytes payload, Proposal nature = Proposal::kWhole);
+  // Leader only, once in a term, before any time to live has begun in it. Moves the clock on by at most unlogged_time().
+  void add_unlogged_time(base::Micros time);
   // Leader only. These entries are appended right before its next entry, with their own times, which must ascend.
   // They replace those that were deferred before, and are lost with the leadership.
   void defer(std::vector<Deferred> entries);
@@ -239,6 +241,8 @@ class Core {
   [[nodiscard]] Member leader() const;
   // Leader: the time of an entry that is proposed now (R17).
   [[nodiscard]] base::Micros clock() const;
+  // Leader: for so long, at least, the leader before it has lived on after the last entry. The clock lacks that time.
+  [[nodiscard]] base::Micros unlogged_time() const;
   // The last entry of the log, and its time.
   [[nodiscard]] LogId last() const;
   [[nodiscard]] base::Micros last_time() const;

@@ -103,6 +103,7 @@ void Core::State::become_follower(Term new_term, Member new_leader) {
 
 void Core::State::note_leader(Member from) {
   leader_gone = false;
+  led_since_entry = since_entry.value_or(0);
   const bool was_shortened = std::exchange(early_campaigns, 0) > 0;
   const bool has_backed_off = std::exchange(failed_campaigns, 0) > 1 && election_timeout >= 2 * options.election_ticks;
   if (role != Role::kFollower || leader != from)
@@ -189,6 +190,7 @@ void Core::State::become_leader() {
   heartbeat_commit = commit;
   noticed = {};
   clock = log.last_time();
+  unlogged_time = led_since_entry;
   since_tick = 0;
   own_term_committed = false;
   transfer_to = {};

@@ -80,6 +80,7 @@ void Core::State::snapshot_installed(LogId id, base::Micros time, Configuration 
     set_floor(id, std::move(configuration));
   } else {
     log.reset(id, time);
+    restart_quiet_time();
     configurations.clear();
     configurations.emplace_back(id.index, std::move(configuration));
     commit = std::max(commit, id.index);

@@ -45,6 +45,7 @@ struct Core::State {
   // Leader: appends an entry of its own term.
   LogId append_own(base::EntryKind kind, base::SharedBytes payload);
   LogId append_at(base::Micros time, base::EntryKind kind, base::SharedBytes payload);
+  void restart_quiet_time();
   void append(base::Entry entry, std::size_t size);
   void commit_to(Index index);
   bool commit_fits(Index index) const { return log.term_at(index) == hard.term; }
@@ -203,6 +204,10 @@ struct Core::State {
   int early_campaigns = 0;   // how many more campaigns begin without waiting for the election timeout
   int turn = 0;              // how many voters should campaign before this one
 
+  // Since the log last grew (R17). The count begins at the next tick, so it is never too high.
+  std::optional<base::Micros> since_entry;
+  base::Micros led_since_entry = 0;  // `since_entry` at the last sign of a leader
+
   // Follower.
   Index leader_match;       // our log equals the leader's of this term up to here
   Index conditional;        // the highest conditional commit of this term
@@ -215,8 +220,9 @@ struct Core::State {
   std::uint64_t heartbeat_tick = 0;
 
   // Leader.
-  base::Micros clock = 0;       // replicated time at the last tick (R17)
-  base::Micros since_tick = 0;  // added to it in entries that are appended now
+  base::Micros clock = 0;          // replicated time at the last tick (R17)
+  base::Micros since_tick = 0;     // added to it in entries that are appended now
+  base::Micros unlogged_time = 0;  // `led_since_entry` at the election
   std::map<Member, Progress> peers;
   std::set<Member> mirrors;
   std::size_t uncommitted_bytes = 0;

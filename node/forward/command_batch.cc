@@ -5,8 +5,6 @@
 #include <utility>
 #include <vector>
 
-#include "base/planted_bug.h"
-
 namespace node {
 
 using base::Code;
@@ -97,7 +95,7 @@ void CommandBatch::tick() {
   propose();
   if (!databases_.active_term() || !databases_.may_propose()) return;
   propose_limits();
-  propose_due();
+  time_.tick(renewals_.due());
 }
 
 void CommandBatch::refuse_late() {
@@ -126,26 +124,6 @@ void CommandBatch::propose_limits() {
   driver_.pump();
 }
 
-bool CommandBatch::needs_time_entry() {
-  const raft::Core& core = driver_.core();
-  const auto state = databases_.shared();
-  if (const auto due = state->next_due(renewals_.due()); due && *due <= core.clock()) return true;
-  const auto end = state->next_ttl_end();
-  if (!end || PLANTED_BUG("ttl_starts_again")) return false;
-  return core.clock() - core.last_time() >= std::max(kQuietTime, (*end - core.last_time()) / kQuietOneIn);
-}
-
-// Time passes by entries: when nobody writes, the leader writes an empty batch.
-void CommandBatch::propose_due() {
-  if (!needs_time_entry() || databases_.ledger().at().index < due_proposed_at_) return;
-  if (PLANTED_BUG("ends_by_own_clock"))
-    return databases_.shared()->advance(databases_.ledger().at().index, driver_.core().clock());
-  const auto id = driver_.propose(base::share(cache::encode(std::vector<cache::Request>())));
-  if (!id) return;
-  due_proposed_at_ = id->index;
-  driver_.pump();
-}
-
 // The next leader may not have what was proposed here last.
 std::vector<base::Origin> CommandBatch::clear() {
   std::vector<base::Origin> not_proposed;
@@ -155,7 +133,6 @@ std::vector<base::Origin> CommandBatch::clear() {
   in_flight_.clear();
   renewals_.clear();
   gathering_ = {};
-  due_proposed_at_ = {};
   return not_proposed;
 }
 

@@ -12,6 +12,7 @@
 #include "node/apply/databases.h"
 #include "node/driver.h"
 #include "node/session/deferred_renewals.h"
+#include "node/session/time_entries.h"
 #include "node/site.h"
 
 namespace node {
@@ -24,18 +25,19 @@ class CommandBatch {
   static constexpr base::Micros kDistance = base::kMillisecond;
   // A leader without a quorum would add entries of unknown outcome for as long as it leads.
   static constexpr std::size_t kInFlightMax = 32;
-  // The next leader's clock begins at the last entry (R17). So while a TTL runs, the log is quiet for at most this
-  // time, or for this part of the TTL if that is longer.
-  static constexpr base::Micros kQuietTime = base::kSecond;
-  static constexpr base::Micros kQuietOneIn = 1000;
 
   CommandBatch(Site& site, Driver& driver, Databases& databases)
-      : site_(site), driver_(driver), databases_(databases), renewals_(site, driver, databases) {}
+      : site_(site),
+        driver_(driver),
+        databases_(databases),
+        renewals_(site, driver, databases),
+        time_(site, driver, databases) {}
 
   // `refuse` is called when the command is surely not applied: it is malformed, or found no place in the log until `deadline`.
   void take(const base::Origin& origin, base::ByteView command, base::Micros deadline, Refuse refuse);
   // As DeferredRenewals::renew().
   bool renew_deferred(const cache::KeepSession& keep) { return renewals_.renew(keep); }
+  TimeEntries& time_entries() { return time_; }
   // Every decision, after its callers were answered.
   void decided(const Decision& decision);
   // Proposes what could not be before, an empty batch when something in the state is due, and the limits of this node's configuration.
@@ -61,14 +63,13 @@ class CommandBatch {
   void schedule();
   void propose();
   void propose_limits();
-  [[nodiscard]] bool needs_time_entry();
-  void propose_due();
   void refuse_late();
 
   Site& site_;
   Driver& driver_;
   Databases& databases_;
   DeferredRenewals renewals_;
+  TimeEntries time_;
   std::deque<Waiting> waiting_;
   std::deque<InFlight> in_flight_;  // the oldest first
   base::Gathering gathering_;       // of this node's callers; the others need a round trip to come back
@@ -78,7 +79,6 @@ class CommandBatch {
   bool posted_ = false;             // propose() will run in this turn of the loop
   base::Micros timer_at_ = 0;       // propose() will run then; 0: no timer runs
   base::Term limits_set_in_;
-  base::Index due_proposed_at_;  // the last entry that was proposed only to let time pass
 };
 
 }  // namespace node

@@ -206,6 +206,7 @@ void Statements::refuse_in_time(Micros timeout) {
 }
 
 void Statements::activate(base::Term term) {
+  commands_.time_entries().begin_term();
   execution_.activate(term);
   for (auto& [forward, reply] : std::exchange(early_, {})) execution_.take(std::move(forward), std::move(reply));
 }

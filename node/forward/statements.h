@@ -55,7 +55,10 @@ class Statements {
   void activate(base::Term term);
   void deactivate();
   void leader_changed() { forwards_.leader_changed(); }
-  void peer_connected(base::NodeId peer) { forwards_.peer_connected(peer); }
+  void peer_connected(base::NodeId peer) {
+    commands_.time_entries().log_present_time();
+    forwards_.peer_connected(peer);
+  }
   // The log, in order.
   void reached_term(base::Term term) { forwards_.reached_term(term); }
   void dropped(base::DatabaseId db) { execution_.dropped(db); }
@@ -67,7 +70,10 @@ class Statements {
 
   void tick();
   void abandon(const base::Error& why) { forwards_.abandon(why); }
-  void wind_down(base::Error why, base::Task idle) { execution_.wind_down(std::move(why), std::move(idle)); }
+  void wind_down(base::Error why, base::Task idle) {
+    commands_.time_entries().log_present_time();
+    execution_.wind_down(std::move(why), std::move(idle));
+  }
 
  private:
   [[nodiscard]] Execution::Hooks execution_hooks();

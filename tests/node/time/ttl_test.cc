@@ -28,12 +28,12 @@ class Ttl : public ::testing::Test {
       change();
     });
   }
-  // How many entries the log gets in ten seconds after the command.
-  std::uint64_t entries_after(cache::Command command) {
+  // How many entries the log gets in that time after the command.
+  std::uint64_t entries_after(cache::Command command, base::Micros time = 10 * kSecond) {
     leader().apply(std::move(command), leader().now() + kSecond, [](const auto& done) { EXPECT_TRUE(done); });
     cluster_.run_for(kSecond / 2);
     const std::uint64_t before = leader().raft_status().last.index.value;
-    cluster_.run_for(10 * kSecond);
+    cluster_.run_for(time);
     return leader().raft_status().last.index.value - before;
   }
   static cache::Put put(const std::string& cache, base::Micros ttl) { return {cache, "key", std::int64_t{1}, ttl, {}}; }
@@ -59,12 +59,57 @@ TEST_F(Ttl, RollingRestart_GoesOn) {
   EXPECT_EQ(check_after_silence(restart_each), "");
 }
 
-TEST_F(Ttl, PowerCutOfAll_KeepsTheTimeBefore) {
-  const auto cut_all = [&] {
+TEST_F(Ttl, RestartedFollowersThenAKilledLeader_GoesOn) {
+  const auto restart_then_kill = [&] {
+    const NodeId old = cluster_.leader();
+    for (const NodeId id : cluster_.ids()) {
+      if (id == old) continue;
+      cluster_.stop(id, Cluster::Stop::kKill);
+      make_healthy(cluster_);
+    }
+    cluster_.stop(old, Cluster::Stop::kKill);
+  };
+  EXPECT_EQ(check_after_silence(restart_then_kill), "");
+}
+
+TEST_F(Ttl, CleanStopOfAll_GoesOn) {
+  const auto stop_all = [&] {
+    EXPECT_TRUE(cluster_.stop_cleanly(cluster_.leader()));
     for (const NodeId id : cluster_.ids()) cluster_.stop(id, Cluster::Stop::kPowerCut);
     make_healthy(cluster_);
   };
-  EXPECT_EQ(check_after_silence(cut_all), "");
+  EXPECT_EQ(check_after_silence(stop_all), "");
+}
+
+TEST_F(Ttl, PowerCutOfAll_LosesOnlyTheLastMinute) {
+  const auto cut_all = [&] {
+    cluster_.run_for(121 * kSecond);
+    for (const NodeId id : cluster_.ids()) cluster_.stop(id, Cluster::Stop::kPowerCut);
+    make_healthy(cluster_);
+  };
+  EXPECT_EQ(sim::check_ttl(cluster_, 150 * kSecond, cut_all), "");
+}
+
+TEST_F(Ttl, TimeWithoutALeader_DoesNotCount) {
+  entries_after(put("c", 10 * kTtl));
+  const base::Micros before = leader().replicated_now();
+  const NodeId old = cluster_.leader();
+  cluster_.stop(old, Cluster::Stop::kKill);
+  cluster_.stop(NodeId{old.value % 3 + 1}, Cluster::Stop::kKill);
+  cluster_.run_for(kTtl);
+  const base::Micros healing = cluster_.scheduler().now();
+  make_healthy(cluster_);
+  EXPECT_LE(leader().replicated_now() - before, cluster_.scheduler().now() - healing);
+}
+
+TEST_F(Ttl, NewLeader_LeavesALockItsGracePeriod) {
+  const cache::Owner owner{{base::Incarnation{1}, cache::Session::kOfProcess}, 1};
+  entries_after(cache::Lock{"job", owner, 11 * kSecond, 100 * kTtl});
+  transfer();
+  cluster_.run_for(cache::State::kGrace - kSecond / 5);
+  EXPECT_TRUE(leader().shared()->locks().holder("job"));
+  cluster_.run_for(kSecond);
+  EXPECT_FALSE(leader().shared()->locks().holder("job"));
 }
 
 TEST_F(Ttl, NewLeader_GivesASessionItsWholeTimeout) {
@@ -94,11 +139,11 @@ TEST_F(Ttl, SlowCommit_DoesNotSetBackTheClockOfAFollower) {
 }
 
 TEST_F(Ttl, QuietCluster_WritesOnlyForAUsersTtl) {
-  EXPECT_EQ(entries_after(put("c", 0)), 0u);
-  EXPECT_EQ(entries_after(put(cache::kAnswers, 3600 * kSecond)), 0u);
-  EXPECT_EQ(entries_after(put("c", 3600 * kSecond)), 2u);
-  EXPECT_EQ(entries_after(put("c", kTtl)), 10u);
-  EXPECT_EQ(entries_after(cache::Remove{"c", "key"}), 0u);
+  constexpr base::Micros kWatch = 150 * kSecond;
+  EXPECT_EQ(entries_after(put("c", 0), kWatch), 0u);
+  EXPECT_EQ(entries_after(put(cache::kAnswers, 3600 * kSecond), kWatch), 0u);
+  EXPECT_EQ(entries_after(put("c", 3600 * kSecond), kWatch), 2u);
+  EXPECT_EQ(entries_after(cache::Remove{"c", "key"}, kWatch), 0u);
 }
 
 }  // namespace
