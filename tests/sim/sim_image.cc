@@ -214,7 +214,9 @@ Status SimImage::recover(const std::vector<pages::RedoCandidate>& candidates, co
     wal_end_ = 0;
     return base::ok();
   }
-  show(position);
+  applied_ = position;
+  // Without any entry to compare, it may be an installed snapshot that the own log has not reached (ApplyQueue::reopen).
+  if (!candidates.empty()) show(position);
   return base::ok();
 }
 
