@@ -239,6 +239,9 @@ void CopyFetch::ask_shared(std::uint64_t offset) {
         if (!running() || attempt != attempt_) return;
         if (!taken) return fail(taken.error());
         if (!*taken) return ask_shared(next);
+        // A repeated request for the plan moves the sender on. The log would apply the newer commands a second time.
+        if ((*taken)->index() > plan_.catalogue.at.index)
+          return fail(base::make_error(Code::kBusy, "the sender's shared state is newer than its plan"));
         succeed(*taken);
       });
     });

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "cache/state.h"
 #include "node/forward/first_page.h"
 #include "tests/node/whole_nodes.h"
 #include "tests/support/scale.h"
@@ -62,6 +63,32 @@ TEST_F(ShortLogs, FollowerThatWasAwayForLonger_CopiesAndGoesOn) {
   cluster.stop(away, Cluster::Stop::kPowerCut);
   cluster.start(away);
   check();
+}
+
+// A second request for the plan moves the sender on to a later record, and so to a later shared state.
+TEST_F(ShortLogs, DoubledRequests_NoCommandIsAppliedTwice) {
+  const NodeId away = cluster.leader() == kThree ? kTwo : kThree;
+  sim::NetworkOptions doubling = cluster.network().options();
+  doubling.delay_min = doubling.delay_max = 10 * base::kMillisecond;
+  doubling.wild = {.doubled = 500'000, .stray_max = 30 * base::kMillisecond};
+  const auto count = [&](NodeId id) { return cluster.node(id)->shared()->table().find({"", "n"})->value; };
+  cluster.network().set_options(doubling);
+  for (int round = 0; round < 20; ++round) {
+    const base::Index had = cluster.node(away)->status().commit_index;
+    cluster.stop(away, Cluster::Stop::kKill);
+    forget(had);
+    cluster.start(away);
+    for (int i = 0; i < 200; ++i) {
+      node::Node& leader = *cluster.node(cluster.leader());
+      leader.apply(cache::CounterAdd{"n", 1}, leader.now() + 10 * kSecond, [](const auto&) {});
+      cluster.write(cluster.leader(), 10 * kSecond);
+      cluster.run_for(5 * base::kMillisecond);
+    }
+    settle(cluster);
+    check();
+    ASSERT_TRUE(copied(away));
+    ASSERT_EQ(count(away), count(cluster.leader())) << round;
+  }
 }
 
 // The node asks while a snapshot is on its way, which hides the entries that the leader has appended meanwhile.
