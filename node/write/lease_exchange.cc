@@ -245,7 +245,10 @@ void LeaseExchange::propose(Proposal proposal) {
   proposal.done = [this, key, db = proposal.db, lease = proposal.lease, retries = !proposal.of_executor,
                    done = std::move(proposal.done)](vfs::Outcome outcome) {
     if (outcome.kind == vfs::OutcomeKind::kUnknown) {
-      if (const auto it = sent_.find(key); it != sent_.end() && !it->second.ever_gone) outcome = never_sent();
+      if (const auto it = sent_.find(key); it != sent_.end() && !it->second.ever_gone) {
+        sent_.erase(it);  // before give_up(), which sends what waits
+        outcome = never_sent();
+      }
       give_up(db, lease);
     }
     if (outcome.kind == vfs::OutcomeKind::kAbsent && retries) databases_.leases().expect_retry(db);

@@ -275,28 +275,46 @@ TEST(ThreeNodes, QuorumAgeOfAHeartbeat_IsInTicksOfTheConfiguration) {
   EXPECT_EQ(age % kTick, 0) << age;
 }
 
-// Every send queue is full from the moment when the transaction is open.
+// Every send queue is full from the moment when the transaction is open, for `time`.
+OpState commit_behind_full_queues(Cluster& cluster, base::Micros timeout, base::Micros time) {
+  const NodeId follower{1 + cluster.leader().value % 3};
+  Cluster::Besides slow;
+  slow.manner.open = 10 * base::kMillisecond;
+  const auto op = cluster.local_write(follower, timeout, 1, slow);
+  const auto is_open = [&] { return cluster.image(follower)->status().writer == "local connection"; };
+  EXPECT_TRUE(cluster.run_until(is_open, kSecond)) << cluster.dump();
+  const sim::NetworkOptions usual = cluster.network().options();
+  sim::NetworkOptions full = usual;
+  full.refuse_ppm = 1'000'000;
+  cluster.network().set_options(full);
+  cluster.run_for(time);
+  cluster.network().set_options(usual);
+  settle(cluster);
+  make_healthy(cluster);
+  check(cluster);
+  return cluster.op(op);
+}
+
 TEST(ThreeNodes, CommitThatNeverLeavesItsNode_IsNotApplied) {
   Cluster cluster({.seed = 91});
   make_healthy(cluster);
   cluster.write(cluster.leader(), 5 * kSecond);
   settle(cluster);
   check(cluster);
-  const NodeId follower{1 + cluster.leader().value % 3};
-  Cluster::Besides slow;
-  slow.manner.open = 10 * base::kMillisecond;
-  const auto op = cluster.local_write(follower, 5 * kSecond, 1, slow);
-  const auto is_open = [&] { return cluster.image(follower)->status().writer == "local connection"; };
-  ASSERT_TRUE(cluster.run_until(is_open, kSecond)) << cluster.dump();
-  const sim::NetworkOptions usual = cluster.network().options();
-  sim::NetworkOptions full = usual;
-  full.refuse_ppm = 1'000'000;
-  cluster.network().set_options(full);
-  settle(cluster);
-  EXPECT_EQ(cluster.op(op), OpState::kRefused) << cluster.dump();
-  cluster.network().set_options(usual);
+  EXPECT_EQ(commit_behind_full_queues(cluster, 5 * kSecond, 6 * kSecond), OpState::kRefused) << cluster.dump();
+}
+
+// check() fails for a refused commit that is there.
+TEST(ThreeNodes, QueueThatEmptiesAtTheDeadline_SendsNoRefusedCommit) {
+  constexpr base::Micros kTimeout = 100 * base::kMillisecond;
+  Cluster cluster({.seed = 91});
   make_healthy(cluster);
-  check(cluster);
+  cluster.write(cluster.leader(), 5 * kSecond);
+  settle(cluster);
+  std::set<OpState> seen;
+  for (base::Micros time = kTimeout / 2; time < 2 * kTimeout; time += base::kMillisecond)
+    seen.insert(commit_behind_full_queues(cluster, kTimeout, time));
+  EXPECT_TRUE(seen.contains(OpState::kAcked) && seen.contains(OpState::kRefused));
 }
 
 }  // namespace
