@@ -235,6 +235,7 @@ def withdrawn_access_ends(workspace):
     one.sql("CREATE TABLE t(x)")
     users = {name: {"username": name, "password": f"password of {name}", "perms": ["all"]} for name in ("gone", "changed", "demoted", "kept")}
     config(one, "set", "api_users=-", text=json.dumps(list(users.values())))
+    wait_for_value(two, "api_users", "***")  # each attempt before that would count as a wrong password
     wait_until(lambda: ask_tls(two.api, "kept:password of kept") == 200, "the users")
     passwords = {name: user["password"] for name, user in users.items()} | {"owner": two.call("secret").stdout.strip()}
     clients, streams = {}, {}
