@@ -45,10 +45,10 @@ Micros wall_clock() { return base::posix_env().wall_clock(); }
 bool has_gap(const Survey& survey) { return survey.restorable && survey.restorable->index < survey.last_known; }
 
 // 0: there is no backup.
-std::uint64_t cluster_of_newest_backup(const Inventory& inventory) {
+std::uint64_t other_cluster_of_newest_backup(const Inventory& inventory, std::uint64_t own) {
   std::pair<Micros, std::uint64_t> newest;
   for (const auto& [cluster, history] : inventory.clusters)
-    if (!history.backups.empty()) newest = std::max(newest, {history.backups.back().taken, cluster});
+    if (cluster != own && !history.backups.empty()) newest = std::max(newest, {history.backups.back().taken, cluster});
   return newest.second;
 }
 
@@ -65,7 +65,9 @@ Target::Target(node::Node& node, TargetParams params)
       tidied_at_(now()),
       ship_lane_("hql-ship", params_.on_failure),
       survey_lane_("hql-survey", params_.on_failure),
-      upload_lane_("hql-upload", params_.on_failure) {}
+      upload_lane_("hql-upload", params_.on_failure) {
+  created_at_ = wall_clock();
+}
 
 void Target::start() {
   if (started_.exchange(true)) return;
@@ -299,7 +301,11 @@ void Target::warn_if_unrestored(const node::NodeStatus& status) {
 
 Status Target::watch_other_clusters(const Inventory& inventory, const node::NodeStatus& status) {
   const std::uint64_t own = status.cluster_id;
-  if (inventory.of(own).backups.empty()) predecessor_ = cluster_of_newest_backup(inventory);
+  // A backup may come before the first survey.
+  const bool is_first = !has_watched_.exchange(true);
+  const auto& backups = inventory.of(own).backups;
+  if (backups.empty() || (is_first && backups.front().taken >= created_at_))
+    predecessor_ = other_cluster_of_newest_backup(inventory, own);
   if (inventory.clusters.size() == inventory.clusters.count(own) || !is_writer(status) || !is_worth_a_backup(node_)) {
     alarms_.clear(Cause::kGuest);
     return {};

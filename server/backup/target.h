@@ -123,6 +123,8 @@ class Target {
   std::atomic<bool> writes_as_follower_{false};
   std::atomic<bool> survey_wanted_{true};
   std::atomic<bool> tidying_{false};
+  base::Micros created_at_ = 0;                // wall clock
+  std::atomic<bool> has_watched_{false};       // watch_other_clusters() has run
   std::atomic<std::uint64_t> predecessor_{0};  // the cluster of the newest backup before this cluster's first
   std::atomic<bool> is_ahead_{false};          // the store has entries that this node lacks
   std::atomic<bool> missed_backup_{false};     // one has failed or was skipped since the last upload
