@@ -169,8 +169,8 @@ function(hql_together target)
 endfunction()
 
 # Cold code runs seldom, or mostly waits for a disk, a socket or a library. It is compiled with -O1, in units of its own.
-# Each word is the start of a path. No commit, query or cache command may spend its time here.
-set(HQL_COLD cli/ server/backup/ server/service/backup/ server/start/ server/join/ server/cluster/ server/api/admin/ server/api/dashboard/ server/api/files/
+# Each word is a pattern for the start of a path. No commit, query or cache command may spend its time here.
+set(HQL_COLD "cli/[^m]" cli/main cli/migrate cli/mount/mount server/backup/ server/service/backup/ server/start/ server/join/ server/cluster/ server/api/admin/ server/api/dashboard/ server/api/files/
     server/activity/ server/audit/ server/api_server server/new_owner server/owned_node server/service/status_json
     node/config/ node/cluster/bootstrap node/cluster/formation node/cluster/hello node/cluster/leader_requests node/cluster/member_order
     node/cluster/membership node/cluster/scaling node/cluster/takeover node/shutdown node/storage/format1 node/storage/held_data

@@ -2,12 +2,14 @@
 add_executable(hiqlite
     backup_commands.cc backup_store.cc client_commands.cc commands.cc config_commands.cc exec.cc exec_here.cc file_commands.cc host.cc main.cc
     command_words.cc default_database.cc migrate.cc node_files.cc progress_line.cc restore_command.cc shell.cc
-    check/check.cc check/file_tracer.cc check/verdict.cc
+    check/check.cc check/file_tracer.cc check/mount_uses.cc check/verdict.cc
     completion/completion.cc
     join/first_start.cc join/join_by_token.cc join/lasting_command.cc join/node_place.cc join/own_address.cc join/secret_command.cc
     join/settings_command.cc join/token_command.cc
-    mount/connection.cc mount/database.cc mount/folders.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
+    mount/connection.cc mount/database.cc mount/file_copy.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
     mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/use_watch.cc mount/wal_mode.cc
+    mount/files/bound_file.cc mount/files/covered_folder.cc mount/files/database_file.cc mount/files/database_handle.cc mount/files/file_locks.cc
+    mount/files/member_node.cc mount/files/place.cc mount/files/plain_node.cc mount/files/requester.cc
     ready/ready_check.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc
@@ -19,11 +21,11 @@ add_executable(hiqlite
 # Only the headers: the library is loaded on demand.
 find_path(FUSE3_INCLUDE_DIR fuse3/fuse_lowlevel.h)
 if(FUSE3_INCLUDE_DIR)
-  target_sources(hiqlite PRIVATE mount/file_system.cc mount/libfuse.cc)
+  target_sources(hiqlite PRIVATE mount/files/call.cc mount/files/file_system.cc mount/files/libfuse.cc)
   target_include_directories(hiqlite SYSTEM PRIVATE ${FUSE3_INCLUDE_DIR})
 else()
   message(WARNING "`hiqlite run --mount` is left out. For it, install libfuse3-dev (Debian) or fuse3-devel (Fedora)")
-  target_sources(hiqlite PRIVATE mount/no_libfuse.cc)
+  target_sources(hiqlite PRIVATE mount/files/no_libfuse.cc)
 endif()
 target_link_libraries(hiqlite PRIVATE hql_flags hql_ext hql_elf PkgConfig::SQLITE)
 target_compile_definitions(hiqlite PRIVATE HQL_ARCHITECTURE="${CMAKE_LIBRARY_ARCHITECTURE}")

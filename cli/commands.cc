@@ -79,8 +79,9 @@ const std::vector<Command>& commands() {  // NOLINT(readability-function-size): 
         {"--lost-write",
          nullptr,
          "ACTION",
-         "when a commit fails after RETURNING has handed out rows: exit (status 74) or error; default: exit",
-         {"exit error"}},
+         "when a commit fails after RETURNING has handed out rows: exit (status 74), strict (on the mount also for a "
+         "full disk) or error; default: exit",
+         {"exit strict error"}},
         kToken,
         kTokenFile,
         kAddress,

@@ -37,12 +37,12 @@ using base::Code;
 using base::Result;
 using base::Status;
 
-std::atomic<bool> interrupted{false};
+std::atomic<bool> g_interrupted{false};
 
 // The first signal ends the restore, which removes its files. A second one ends the process.
 void end_on_signals() {
   struct sigaction action {};
-  action.sa_handler = [](int) { interrupted = true; };
+  action.sa_handler = [](int) { g_interrupted = true; };
   action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
   for (const int number : {SIGINT, SIGTERM}) ::sigaction(number, &action, nullptr);
 }
@@ -76,7 +76,7 @@ Result<backup::Restored> restore_into(const std::string& folder, backup::Catalog
   ProgressLine line;
   const auto show = [&](const backup::Progress& progress) -> Status {
     line.show(progress.what, progress.done, progress.total);
-    return interrupted ? base::make_error(Code::kStopped, "interrupted") : base::ok();
+    return g_interrupted ? base::make_error(Code::kStopped, "interrupted") : base::ok();
   };
   return backup::restore(base::posix_env(), catalog.store(), catalog.keys(), folder, wish, {show, {}});
 }
@@ -131,7 +131,7 @@ Status send_to_standard_output(const std::string& path) {
   HQL_ASSIGN(file, base::posix_env().open(path, base::OpenMode::kReadOnly));
   backup::remove_work_folder(base::posix_env(), std::filesystem::path(path).parent_path());
   for (const int number : {SIGINT, SIGTERM}) std::signal(number, SIG_DFL);
-  if (interrupted) return base::make_error(Code::kStopped, "interrupted");
+  if (g_interrupted) return base::make_error(Code::kStopped, "interrupted");
   base::Bytes part(std::size_t{1} << 20);
   for (std::uint64_t at = 0;;) {
     HQL_ASSIGN(size, file->read(at, part));
@@ -175,10 +175,10 @@ Result<backup::HiqliteSource> hiqlite_source(const node::Config& config, const s
                                              const std::string& id) {
   if (is_file(from) && !id.empty())
     return base::make_error(Code::kArgument, "--from \"" + from + "\" is one backup; leave --id out");
-  if (is_file(from)) return backup::HiqliteSource::file(from, interrupted);
-  if (is_server(config, from)) return backup::HiqliteSource::object(config, id, interrupted);
+  if (is_file(from)) return backup::HiqliteSource::file(from, g_interrupted);
+  if (is_server(config, from)) return backup::HiqliteSource::object(config, id, g_interrupted);
   const std::string folder = from.empty() || from == "local" ? backup::backup_folder(config) : from;
-  return backup::HiqliteSource::file(folder + "/" + id, interrupted);
+  return backup::HiqliteSource::file(folder + "/" + id, g_interrupted);
 }
 
 Status restore_of_hiqlite(const Parsed& parsed, const node::Config& config, const backup::Keys& keys,
@@ -210,7 +210,7 @@ DatabaseNames databases_to_restore(const node::Config& config, backup::Catalog& 
 
 Status restore_of_ours(const Parsed& parsed, const node::Config& config, const backup::Keys& keys,
                        const std::string& folder, const backup::RestoreWish& wish) {
-  HQL_ASSIGN(store, store_of(config, parsed.get("from"), &interrupted));
+  HQL_ASSIGN(store, store_of(config, parsed.get("from"), &g_interrupted));
   backup::Catalog catalog(*store, keys);
   if (!parsed.has("db")) warn_of_default_database(config, databases_to_restore(config, catalog, wish));
   HQL_TRY(parsed.has("dry-run") ? explain(catalog, folder, wish) : write_file(parsed, catalog, folder, wish));
@@ -238,7 +238,8 @@ Status restore(const Parsed& parsed, const node::Config& config, const std::stri
                                                    made.error().message + ")");
   const bool is_of_hiqlite = backup::is_hiqlite_backup_name(wish.id) || is_file(parsed.get("from"));
   Status done = (is_of_hiqlite ? restore_of_hiqlite : restore_of_ours)(parsed, config, keys, work.path(), wish);
-  if (!done && interrupted) return base::make_error(Code::kStopped, "the restore was interrupted; nothing was written");
+  if (!done && g_interrupted)
+    return base::make_error(Code::kStopped, "the restore was interrupted; nothing was written");
   return done;
 }
 

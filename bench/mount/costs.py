@@ -164,7 +164,6 @@ def set_journal_mode(client: Client, mode: str) -> None:
 
 
 def measure_statements(stack: contextlib.ExitStack, folder: Path, options: argparse.Namespace) -> str:
-    """A preloaded connection stays in WAL mode, whatever it asks for."""
     nodes, path = start_cluster(stack, folder / "nodes", options.build, 0, {}), plain_file(folder)
     node, plain = nodes.leader() % 3 + 1, Client(stack, path, file=path)
     pages_before = plain.call("pragma", "page_count")
@@ -173,16 +172,13 @@ def measure_statements(stack: contextlib.ExitStack, folder: Path, options: argpa
     preloaded, (mounted, mount) = nodes.client(stack, node), mounted_client(stack, nodes, node)
     if not preloaded.call("script", ";".join(SCAN_TABLE)):
         raise Failed("the database was locked, so the table of the scan is missing")
+    set_journal_mode(plain, "wal")
     many, lines = 10 * options.requests, []
-    for title, mode, method, statement, count, units in (
-            ("cached read", "wal", "run_often", READ, many, many),
-            ("scan, for each page", "wal", "run_often", SCAN, 1, pages),
-            ("commit of one row", "wal", "run_often", INSERT, options.requests, options.requests),
-            ("open, read, close", "wal", "open_often", READ, options.requests, options.requests),
-            ("cached read, rollback journal", "delete", "run_often", READ, many, many),
-            ("commit of one row, rollback journal", "delete", "run_often", INSERT, options.requests, options.requests)):
-        for client in (plain, mounted):
-            set_journal_mode(client, mode)
+    for title, method, statement, count, units in (
+            ("cached read", "run_often", READ, many, many),
+            ("scan, for each page", "run_often", SCAN, 1, pages),
+            ("commit of one row", "run_often", INSERT, options.requests, options.requests),
+            ("open, read, close", "open_often", READ, options.requests, options.requests)):
         contenders = [Contender([client.pid, *more], functools.partial(client.call, method, statement, count))
                       for client, more in ((plain, []), (preloaded, []), (mounted, [mount]))]
         take_turns(contenders, options.rounds, units)
@@ -197,19 +193,17 @@ def peak_mib(pid: int) -> float:
 
 
 def measure_memory(stack: contextlib.ExitStack, folder: Path, options: argparse.Namespace) -> str:
-    """The UPDATE is the worst case of a rollback journal: it holds the old content of every page."""
     nodes = (start_cluster(stack, folder / "nodes", options.build, 0, {}) if options.nodes == 3 else
              Nodes(stack, folder / "nodes", options.build, [{"listen_addr_api": "none"}]))
     node, rows, lines = nodes.leader(), options.mb * 1_000_000 // ROW_BYTES, []
     nodes.ask(node, "exec", "CREATE TABLE big(id INTEGER PRIMARY KEY, version INTEGER, v BLOB)")
     insert = (f"WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {rows}) "
               f"INSERT INTO big SELECT i, ?1, randomblob({ROW_BYTES}) FROM s")
-    for version, (title, mode, statement) in enumerate((
-            ("`INSERT`, WAL", "wal", insert),
-            ("`UPDATE` of all rows, rollback journal", "delete", f"UPDATE big SET version = ?1, v = randomblob({ROW_BYTES})"))):
+    for version, (title, statement) in enumerate((
+            ("`INSERT`", insert),
+            ("`UPDATE` of all rows", f"UPDATE big SET version = ?1, v = randomblob({ROW_BYTES})"))):
         with contextlib.ExitStack() as own:
             client, mount = mounted_client(own, nodes, node)
-            set_journal_mode(client, mode)
             for server in nodes.servers.values():
                 Path(f"/proc/{server.pid}/clear_refs").write_text("5")  # resets the peak
             _, began, ended = client.call("execute", statement, version)

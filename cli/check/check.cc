@@ -3,12 +3,14 @@
 
 #include <poll.h>
 #include <sys/signalfd.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #include <algorithm>
 #include <array>
 #include <csignal>
 #include <cstdio>
+#include <filesystem>
 #include <optional>
 #include <utility>
 
@@ -79,6 +81,18 @@ std::optional<int> serve_children(pid_t child, FileTracer& tracer, Observation& 
   return ended;
 }
 
+// As the launcher does for the mount. Returns those that were missing, each behind its parent.
+std::vector<std::string> make_folders(const std::vector<MappedPath>& paths) {
+  std::vector<std::string> made;
+  for (const MappedPath& mapped : paths) {
+    const std::filesystem::path place = mapped.place();
+    std::filesystem::path folder;
+    for (const auto& part : mapped.is_pattern() ? place : place.parent_path())
+      if (::mkdir((folder /= part).c_str(), 0777) == 0) made.push_back(folder);
+  }
+  return made;
+}
+
 // Returns the exit code of the program; 0 if it was asked to end.
 int observe(pid_t child, int signals, FileTracer& tracer, ProgramNotes& notes, Observation& seen) {
   std::set<std::string> programs;
@@ -111,27 +125,33 @@ int observe(pid_t child, int signals, FileTracer& tracer, ProgramNotes& notes, O
 
 int check_program(const Parsed& parsed, const std::vector<MappedPath>& paths,
                   const std::vector<vfs::Mapping>& mappings) {
-  const auto mounts = chooses_mount(parsed, paths);
+  const auto mounts = choose_way(parsed, paths);
   if (!mounts) {
     std::fputs(("Result: not ready: " + mounts.error().message + ".\n").c_str(), stderr);
     return kFailed;
   }
   Observation seen;
-  seen.uses_mount = *mounts;
+  seen.uses_mount = *mounts != Way::kPreloading;
+  seen.has_user_namespace = *mounts == Way::kMountInUserNamespace;
   Preloading preloading;
   if (const auto found = seen.uses_mount ? base::ok() : preloading.find_library(); !found) return report(found.error());
   std::string unused;
   for (const auto& [option, value] : parsed.options)
-    if (option != "check" && option != "db" && option != "mount") unused += " --" + option;
+    if (option != "check" && option != "db" && option != "mount" && (option != "import" || !seen.uses_mount))
+      unused += " --" + option;
   say("the program runs on its plain files, as without the launcher" + (unused.empty() ? "" : "; not used:" + unused));
   const Descriptor signals(take_over_signals());
+  const std::vector<std::string> made = seen.uses_mount ? make_folders(paths) : std::vector<std::string>();
+  seen.made_folder = made.empty() ? "" : made.back();
+  seen.imports = parsed.has("import");
   ProgramNotes notes;
-  FileTracer tracer;
+  FileTracer tracer(seen.uses_mount ? &seen.mount_uses : nullptr);
   const auto child = tracer.start(
       parsed.words, seen.uses_mount ? own_environment() : preloading.environment({}, mappings, notes.address()));
   if (!child) return ending_of(child.error()).code;
   seen.code = observe(*child, signals.get(), tracer, notes, seen);
   seen.gap = tracer.gap();
+  for (auto folder = made.rbegin(); folder != made.rend(); ++folder) ::rmdir(folder->c_str());  // if it is still empty
   return tracer.has_failed_to_start() ? seen.code : report_verdict(seen, parsed, paths);
 }
 

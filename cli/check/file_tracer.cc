@@ -32,17 +32,9 @@ constexpr long kTraceOptions =
 constexpr int kSystemCallStop = SIGTRAP | 0x80;
 constexpr long kPendingByte = 0x40000000;  // SQLite locks it before each first read (os.h)
 
-// PTRACE_GET_SYSCALL_INFO and its answer at the entry of a call. The headers of glibc before 2.31 lack them.
+// PTRACE_GET_SYSCALL_INFO, and its word for the entry of a call. The headers of glibc before 2.31 lack them.
 constexpr long kGetCall = 0x420e;
 constexpr std::uint8_t kCallEntry = 1;
-struct TracedCall {
-  std::uint8_t op;
-  std::uint32_t architecture;
-  std::uint64_t instruction_pointer;
-  std::uint64_t stack_pointer;
-  std::uint64_t number;
-  std::array<std::uint64_t, 6> arguments;
-};
 
 [[noreturn]] void run_traced(std::vector<std::string>& words, std::vector<std::string>& environment, int tracer) {
   ::prctl(PR_SET_PDEATHSIG, SIGTERM);
@@ -129,6 +121,7 @@ std::optional<FileUse> FileTracer::resume(pid_t thread, int status) {
   const int number = WSTOPSIG(status);
   const int event = status >> 16;
   std::optional<FileUse> use = number == kSystemCallStop ? inspect_call(thread) : std::nullopt;
+  if (event == 0 && (number == SIGINT || number == SIGTERM) && mount_uses_ != nullptr) mount_uses_->note_signal(thread);
   if (event == PTRACE_EVENT_STOP && number != SIGTRAP)
     ::ptrace(PTRACE_LISTEN, thread, 0L, 0L);  // job control: it stays stopped until SIGCONT
   else
@@ -140,6 +133,7 @@ std::optional<FileUse> FileTracer::inspect_call(pid_t thread) {
   TracedCall call{};
   if (::syscall(SYS_ptrace, kGetCall, long{thread}, sizeof call, &call) < 0 && errno == EIO)
     gap_ = "tracing needs Linux 5.3 or newer";
+  if (call.op == kCallEntry && mount_uses_ != nullptr) mount_uses_->note(thread, call);
   const int fd = call.op == kCallEntry ? descriptor_of(thread, call) : -1;
   if (fd < 0) return std::nullopt;
   const std::string process = "/proc/" + std::to_string(thread);

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "cli/check/mount_uses.h"
 #include "cli/run/descriptor.h"
 
 namespace cli {
@@ -23,6 +24,9 @@ struct FileUse {
 
 class FileTracer {
  public:
+  // `mount_uses` gets every call, unless it is null.
+  explicit FileTracer(MountUses* mount_uses) : mount_uses_(mount_uses) {}
+
   // As start_child(). Where the system forbids tracing, the program runs all the same, and gap() says so. kIo.
   base::Result<pid_t> start(std::vector<std::string> words, std::vector<std::string> environment);
   // After the end of the child: it could not run the program, and has said why.
@@ -35,6 +39,7 @@ class FileTracer {
  private:
   std::optional<FileUse> inspect_call(pid_t thread);
 
+  MountUses* const mount_uses_;
   Descriptor child_;  // a socket to the child, until its exec
   std::string gap_;
 };

@@ -74,6 +74,10 @@ Objection objection_to_uses(const Observation& seen, const std::vector<MappedPat
                             const std::set<std::string>& databases) {
   for (const std::string& path : databases) {
     if (const auto named = file_at(paths, path); !named) return {named.error().message};
+    if (is_wanted(paths, path) && vfs::look_at(path) == vfs::AtPath::kPlaceholder && vfs::read_placeholder(path))
+      return {
+          path +
+          " is a placeholder, so the program could not work; check it with a plain copy, as `hiqlite export` makes"};
     if (is_wanted(paths, path) && vfs::look_at(path) == vfs::AtPath::kOther && !has_sqlite_header(path))
       return {path +
               " is not a plain SQLite file. An encrypted database, as of SQLCipher, cannot be replicated: use no "
@@ -89,15 +93,41 @@ Objection objection_to_uses(const Observation& seen, const std::vector<MappedPat
   return {};
 }
 
+Objection objection_to_mount(const Observation& seen, const std::vector<MappedPath>& paths,
+                             std::set<std::string> databases) {
+  for (const MappedPath& mapped : paths) {
+    const std::string why = mapped.is_pattern() ? seen.mount_uses.objection_to_folder(mapped.place()) : "";
+    if (!why.empty()) return {"the mount serves the whole folder of " + mapped.given + ", and the program " + why};
+    if (!mapped.is_pattern()) databases.insert(mapped.place());
+  }
+  for (const std::string& path : seen.mount_uses.copies())
+    if (const auto file = file_at(paths, path);
+        !seen.imports && file && *file && (*file)->is_member && has_sqlite_header(path))
+      return {"the program copies a SQLite file to " + path +
+              ", which the pattern matches. Give --import to make it a database too, or narrow the pattern"};
+  for (const std::string& path : databases) {
+    const auto file = file_at(paths, path);
+    const std::string why = seen.mount_uses.objection_to(path, file && *file && (*file)->is_member);
+    if (is_wanted(paths, path) && !why.empty())
+      return {("the mount cannot serve " + path).append(": the program ").append(why)};
+  }
+  const std::string why = seen.has_user_namespace ? seen.mount_uses.objection_to_user_namespace() : "";
+  return {why.empty() ? "" : "the mount needs a user namespace here, and the program " + why};
+}
+
 Objection objection(const Observation& seen, const std::vector<MappedPath>& paths) {
   std::set<std::string> databases;
   for (const auto& each : seen.findings) databases.insert(each.second.databases.begin(), each.second.databases.end());
-  if (Objection found = objection_to_uses(seen, paths, databases); !found.text.empty()) {
+  Objection found = objection_to_uses(seen, paths, databases);
+  if (found.text.empty() && seen.uses_mount) found = objection_to_mount(seen, paths, databases);
+  if (!found.text.empty()) {
     if (paths.empty() && (databases.size() > 1 || seen.findings.size() > 1))
       found.text += "; with --db, only the files that you name count";
     return found;
   }
-  if (seen.code != 0) return {"the program has failed with exit code " + std::to_string(seen.code)};
+  if (seen.code != 0)
+    return {"the program has failed with exit code " + std::to_string(seen.code) +
+            (seen.made_folder.empty() ? "" : ". " + advice_on_folder(seen.made_folder))};
   if (seen.findings.empty() && !seen.uses_mount)
     return {"no SQLite was found. The program has not used it yet, or it takes no file locks, as sql.js"};
   const std::string how = seen.uses_mount ? ", or not with SQLite's file locks, which the mount needs" : "";
@@ -108,7 +138,7 @@ Objection objection(const Observation& seen, const std::vector<MappedPath>& path
 
 std::string advice_on_mount(Parsed parsed, const std::vector<MappedPath>& paths) {
   parsed.options["mount"] = "1";
-  const auto mounts = chooses_mount(parsed, paths);
+  const auto mounts = choose_way(parsed, paths);
   return mounts ? "The mount serves such programs: add --mount, and check again.\n"
                 : "The mount serves such programs, but this run cannot use " + mounts.error().message + ".\n";
 }
@@ -121,19 +151,21 @@ int report_verdict(const Observation& seen, const Parsed& parsed, const std::vec
   if (!seen.gap.empty())
     text += "The check is incomplete: " + seen.gap +
             ". It may have missed static programs, children with their own environment, and readers of the header.\n";
+  std::set<std::string> together;
+  for (const auto& [file, finding] : seen.findings)
+    for (const std::string& path : finding.databases)
+      if (is_wanted(paths, path) && seen.mount_uses.commits_with_another(path) && together.insert(path).second)
+        text += "A transaction writes " + path +
+                " and another file. On the mount each commits by itself, as in WAL mode.\n";
   const Objection found = objection(seen, paths);
   if (!found.text.empty()) {
     text += "Result: not ready: " + found.text + ".\n";
     if (found.mount_helps) text += advice_on_mount(parsed, paths);
   } else {
     text += seen.uses_mount ? "Result: ready, through the mount. " : "Result: ready. ";
-    text += paths.empty() ? "Give --db for each file to replicate, and --import for those that exist.\n"
+    text += paths.empty() ? "Give --db for each file or folder to replicate, and --import for those that exist.\n"
                           : "Run it without --check, and with --import if its files exist.\n";
     text += "Its other files, such as uploads and search indexes, are not replicated.\n";
-    if (seen.uses_mount)
-      text +=
-          "The check cannot see all that the mount refuses, such as journal_mode=MEMORY or OFF, "
-          "locking_mode=EXCLUSIVE, or a restore that replaces the file.\n";
   }
   std::fputs(text.c_str(), stderr);
   return found.text.empty() ? kOk : kFailed;

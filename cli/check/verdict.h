@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "cli/check/mount_uses.h"
 #include "cli/run/mapped_path.h"
 
 namespace cli {
@@ -21,7 +22,11 @@ struct Finding {
 };
 
 struct Observation {
-  bool uses_mount = false;                     // the real run would
+  bool uses_mount = false;  // the real run would
+  bool has_user_namespace = false;
+  bool imports = false;
+  std::string made_folder;  // in advance, as for the mount
+  MountUses mount_uses;
   std::map<std::string, Finding> findings;     // by the name in the report
   std::map<std::string, std::string> readers;  // by file: an executable that has read it without a reached SQLite
   std::string gap;                             // FileTracer::gap()

@@ -5,123 +5,156 @@
 #include <utility>
 
 #include "base/os/posix_env.h"
-#include "vfs/wal_frame.h"
 
 namespace cli::mount {
 namespace {
 
-// The two reads that SQLite makes without a snapshot: the header in sqlite3_open(), and the counters before it opens a WAL.
-constexpr std::size_t kOpenReadSize = 100;
-constexpr std::int64_t kCountersAt = 24;
-constexpr std::size_t kCountersSize = 16;
-
-constexpr char kNeedsUsualLocks[] =
-    "the mount cannot serve locking_mode=EXCLUSIVE, a VFS without SQLite's usual locks, or a SQLite before 3.10; use "
-    "locking_mode=NORMAL and the default VFS";
+constexpr std::size_t kPageSizeMin = 512;
 
 }  // namespace
 
-Connection::Connection(MountedDatabase& database, LocalView& local, SharedIndex::Store store)
+Connection::Connection(MountedDatabase& database, LocalView& local, SharedIndex::Store store, Provide provide)
     : database_(database),
-      local_(local),
+      provide_(std::move(provide)),
       index_(std::move(store)),
+      copy_(database, local),
       replayer_(database, MountedDatabase::Reads::kAsConfigured),
       wal_(replayer_, index_),
       journal_(database, replayer_) {}
 
+bool Connection::provide(Need need) {
+  if (need == need_) return true;
+  need_ = provide_(need) ? need : Need::kNothing;
+  needs_wal_since_ = need_ == Need::kOpenWal || need_ == Need::kDeleteWal ? base::now() : 0;
+  return need_ == need;
+}
+
+void Connection::unlock_database() {
+  provide(Need::kNothing);
+  journal_.end_read();
+  copy_.restart();
+  mode_ = Mode::kUnlocked;
+  is_writing_ = false;
+  reads_empty_since_ = keeps_lock_since_ = 0;
+}
+
 void Connection::close() {
   const base::MutexLock lock(mutex_);
-  journal_.end_read();
+  unlock_database();
 }
 
-std::int64_t Connection::snapshot_size() const {
-  return in_wal_mode_ ? std::int64_t{replayer_.snapshot().page_count} * replayer_.snapshot().page_size
-                      : journal_.size();
-}
-
-std::optional<std::int64_t> Connection::size(File file) {
-  if (file == File::kIndex) return SharedIndex::kSize;
+// With the -shm but another -wal, SQLite's commits would never arrive.
+int Connection::open(File file) {
   const base::MutexLock lock(mutex_);
-  if (file == File::kWal) return in_wal_mode_ ? std::optional(vfs::kWalHeaderSize) : std::nullopt;
-  if (file == File::kJournal) return has_journal_ ? std::optional(journal_.journal().size()) : std::nullopt;
-  return journal_.has_snapshot() ? snapshot_size() : local_.size().value_or(0);
-}
-
-int Connection::create(File file) {
-  const base::MutexLock lock(mutex_);
-  if (file != File::kJournal || in_wal_mode_) return EPERM;
-  has_journal_ = true;
+  if (file == File::kJournal) return need_ == Need::kOpenJournal && provide(Need::kDeleteJournal) ? 0 : kIoError;
+  if (need_ != Need::kOpenWal || mode_ != (file == File::kWal ? Mode::kOpeningWal : Mode::kWal)) return kIoError;
+  if (file == File::kIndex) return provide(Need::kNothing), 0;
+  copy_.restart();
+  mode_ = Mode::kWal;
   return 0;
 }
 
-int Connection::end_journal() { return in_wal_mode_ ? 0 : journal_.end_journal(); }
-
-int Connection::remove(File file) {
+// The -wal is empty, so that only page 1 leads SQLite to it.
+Extent Connection::extent(File file) {
+  if (file == File::kIndex) return {SharedIndex::kSize};
+  if (file == File::kWal) return {};
   const base::MutexLock lock(mutex_);
-  if (file == File::kDatabase) return EPERM;
-  if (file == File::kJournal) return has_journal_ = false, end_journal();
-  if (file == File::kIndex || !in_wal_mode_) return 0;
-  // The connection closes, or leaves WAL mode. It then reads on under the lock that it has.
-  replayer_.end_read();
-  wal_.reset();
-  journal_.forget_counter();
-  in_wal_mode_ = false;
-  has_left_wal_ = true;
-  return 0;
+  if (file == File::kJournal) return {journal_.journal().size()};
+  if (mode_ == Mode::kUnlocked || mode_ == Mode::kOpeningWal)
+    extent_ = copy_.extent();
+  else if (journal_.has_snapshot())
+    extent_.size = journal_.size();
+  return extent_;
+}
+
+// A commit with a rollback journal is followed by an unlock, unless the locking mode is EXCLUSIVE.
+int Connection::after_journal_call(int error) {
+  if (is_writing_ && !journal_.is_writing()) keeps_lock_since_ = base::now();
+  is_writing_ = journal_.is_writing();
+  return error;
 }
 
 int Connection::truncate(File file, std::int64_t size) {
   const base::MutexLock lock(mutex_);
-  if (file == File::kJournal && size == 0) return end_journal();
   if (file == File::kWal && size == 0) wal_.note_truncation();
-  if (file != File::kDatabase) return 0;
-  return !in_wal_mode_ && journal_.has_snapshot() ? journal_.truncate(size) : EPERM;
+  if (mode_ != Mode::kEmpty) return file == File::kDatabase ? EPERM : 0;
+  if (file == File::kJournal && size == 0) return after_journal_call(journal_.end_journal());
+  return file == File::kDatabase ? journal_.truncate(size) : 0;
 }
 
 int Connection::lock_shared() {
-  journal_.end_read();  // of a read without a lock
   const auto exists = replayer_.find_database();
   if (!exists) return EAGAIN;
-  if (journal_.take_wish_for_wal()) has_left_wal_ = false;
-  in_wal_mode_ = *exists && !has_left_wal_;
+  copy_.restart();
+  mode_ = *exists ? Mode::kOpeningWal : Mode::kEmpty;
+  if (*exists) wal_.reset();
   if (!*exists) journal_.begin_empty();
-  // After a lasting failure the lock is granted, and the first read fails.
-  if (*exists && !in_wal_mode_ && journal_.begin_read() == EAGAIN) return EAGAIN;
-  is_locked_ = true;
+  if (!*exists) reads_empty_since_ = base::now();
+  return 0;
+}
+
+// The mount does not see the deletion of a journal. SQLite returns to SHARED behind it, and fails the commit if that fails.
+int Connection::lock_with_journal(const FileLock& lock) {
+  if (lock.start == FileLock::kReservedByte) {
+    const int error = journal_.begin_write(lock.process);
+    if (error == 0 && !provide(Need::kOpenJournal)) return journal_.end_write(), EAGAIN;
+    if (error == 0) reads_empty_since_ = 0;
+    return error;
+  }
+  if (lock.type == FileLock::Type::kExclusive) return journal_.lock_exclusive();
+  keeps_lock_since_ = 0;
+  provide(Need::kNothing);
+  return journal_.journal().size() != 0 ? journal_.end_journal() : (journal_.end_write(), 0);
+}
+
+// SQLite closes its WAL under this lock, whatever follows.
+int Connection::leave_wal() {
+  if (mode_ == Mode::kOpeningWal || wal_.has_read_lock()) {
+    provide(Need::kNothing);  // in that locking mode no unlock follows
+    return database_.tell(kNeedsUsualLocks), kIoError;
+  }
+  if (!provide(Need::kDeleteWal)) return EAGAIN;
+  replayer_.end_read();
+  wal_.reset();
+  journal_.forget_counter();
+  mode_ = Mode::kLeavingWal;
   return 0;
 }
 
 int Connection::lock_database(const FileLock& lock) {
-  const bool unlocks = lock.type == FileLock::Type::kUnlock;
-  if (unlocks && !in_wal_mode_ && lock.start == FileLock::kPendingByte) journal_.end_write();
-  if (unlocks && lock.start == 0 && (!in_wal_mode_ || !replayer_.is_reading())) {
-    journal_.end_read();
-    is_locked_ = false;
+  if (lock.type == FileLock::Type::kUnlock) {
+    if (lock.start == FileLock::kPendingByte && lock.length > 1 && mode_ == Mode::kEmpty) journal_.end_write();
+    if (lock.start == 0 && (mode_ != Mode::kWal || !replayer_.is_reading())) unlock_database();
+    return 0;
   }
-  if (unlocks) return 0;
-  if (lock.start == FileLock::kReservedByte) return in_wal_mode_ ? EAGAIN : journal_.begin_write(lock.process);
-  if (lock.start != FileLock::kSharedRange) return 0;
-  if (!is_locked_) return lock_shared();
-  if (lock.type == FileLock::Type::kShared) return in_wal_mode_ ? 0 : (journal_.end_write(), 0);
-  if (!in_wal_mode_) return journal_.lock_exclusive();
-  if (!wal_.has_read_lock()) return 0;  // the connection closes, or leaves WAL mode
-  database_.tell(kNeedsUsualLocks);
-  return EAGAIN;
+  if (lock.start != FileLock::kSharedRange && lock.start != FileLock::kReservedByte) return 0;
+  if (mode_ == Mode::kEmpty) return lock_with_journal(lock);
+  if (lock.start == FileLock::kReservedByte) return EAGAIN;
+  if (mode_ == Mode::kUnlocked && lock.type == FileLock::Type::kShared) return lock_shared();
+  if (mode_ == Mode::kUnlocked) return database_.tell(kNeedsUsualLocks), kIoError;
+  return lock.type == FileLock::Type::kShared || mode_ == Mode::kLeavingWal ? 0 : leave_wal();
 }
 
 int Connection::lock(File file, const FileLock& lock) {
   const base::MutexLock guard(mutex_);
   const int refusal = lock.type == FileLock::Type::kUnlock ? 0 : EAGAIN;
   const bool is_of_database = file == File::kDatabase;
-  if (!is_of_database && (file != File::kIndex || !in_wal_mode_ || !is_locked_)) return refusal;
+  if (!is_of_database && (file != File::kIndex || mode_ != Mode::kWal)) return refusal;
   std::atomic<std::uint64_t>& owner = is_of_database ? database_owner_ : index_owner_;
-  if ((is_of_database ? is_locked_ : replayer_.is_reading()) && owner != 0 && owner != lock.owner) return refusal;
+  if ((is_of_database ? mode_ != Mode::kUnlocked : replayer_.is_reading()) && owner != 0 && owner != lock.owner)
+    return refusal;
   owner = lock.owner;
-  tick_at_ = read_lock_since_ = 0;  // the call may wait for long
+  tick_at_ = 0;  // the call may wait for long
   const int error = is_of_database ? lock_database(lock) : wal_.lock(lock);
   tick_at_ = replayer_.early_lock_ends_at();
-  if (is_locked_ && !in_wal_mode_ && !replayer_.is_writing()) read_lock_since_ = base::now();
+  is_writing_ = journal_.is_writing();
   return error;
+}
+
+void Connection::end_need_of_wal() {
+  if (!mutex_.try_lock()) return;  // it is in a call
+  if (needs_wal_since_ != 0) provide(Need::kNothing);
+  mutex_.unlock();
 }
 
 void Connection::tick() {
@@ -134,50 +167,35 @@ void Connection::tick() {
 void Connection::end_locks_of(std::uint64_t owner) {
   if (owner != database_owner_ && owner != index_owner_) return;
   const base::MutexLock lock(mutex_);
-  if (owner == (in_wal_mode_ ? index_owner_ : database_owner_)) {
-    journal_.end_read();
-    if (in_wal_mode_) wal_.reset();
-    is_locked_ = is_locked_ && in_wal_mode_;
-    read_lock_since_ = 0;
+  if (owner == database_owner_) provide(Need::kNothing);
+  if (mode_ != Mode::kWal && owner == database_owner_) unlock_database();
+  if (mode_ == Mode::kWal && owner == index_owner_) {
+    replayer_.end_read();
+    wal_.reset();
+    is_writing_ = false;
   }
   if (owner == database_owner_) database_owner_ = 0;
 }
 
-// A reader without locks, such as `cp`, has one snapshot until it closes the file.
-int Connection::begin_copy() {
-  const auto exists = replayer_.find_database();
-  if (!exists) return kIoError;
-  in_wal_mode_ = *exists;
-  if (!*exists) journal_.begin_empty();
-  return !*exists || replayer_.begin_read() == Replayer::Lock::kGranted ? 0 : kIoError;
-}
-
-int Connection::read_pages(std::int64_t offset, base::Bytes& out) {
-  out.resize(static_cast<std::size_t>(std::clamp<std::int64_t>(snapshot_size() - offset, 0, std::ssize(out))));
-  const std::int64_t page_size = replayer_.snapshot().page_size;
-  base::Bytes image;
-  for (std::int64_t done = 0; done < std::ssize(out);) {
-    const auto page = static_cast<pages::PageNo>((offset + done) / page_size + 1);
-    const std::int64_t inside = (offset + done) % page_size;
-    const std::int64_t length = std::min(page_size - inside, std::ssize(out) - done);
-    if ((in_wal_mode_ ? replayer_.read_page(page, image) : journal_.read_page(page, image)) != 0) return kIoError;
-    std::copy_n(image.begin() + inside, length, out.begin() + done);
-    done += length;
-  }
-  return 0;
-}
-
 int Connection::read_database(std::int64_t offset, base::Bytes& out) {
-  if (is_locked_ && in_wal_mode_ && !wal_.has_read_lock()) {
-    if (offset != kCountersAt || out.size() != kCountersSize) return database_.tell(kNeedsUsualLocks), kIoError;
-    std::fill(out.begin(), out.end(), std::byte{0xff});  // SQLite empties its page cache
-    return 0;
+  if (mode_ == Mode::kUnlocked) return copy_.read(offset, out);
+  if (mode_ == Mode::kOpeningWal) {
+    // SQLite empties its page cache.
+    if (is_read_of_counters(offset, out)) return std::fill(out.begin(), out.end(), std::byte{0xff}), 0;
+    // Not at the lock: there SQLite holds a mutex that the connection before this one may need.
+    if (offset == 0 && out.size() >= kPageSizeMin)
+      return provide(Need::kOpenWal) ? copy_.read_first_page(out) : kIoError;
+    provide(Need::kNothing);  // it only locks as SQLite does, for a copy
+    return copy_.read(offset, out);
   }
-  if (!journal_.has_snapshot()) {
-    if (!is_locked_ && offset == 0 && out.size() == kOpenReadSize) return local_.read_header(out), 0;
-    if ((!is_locked_ ? begin_copy() : in_wal_mode_ ? kIoError : journal_.begin_read()) != 0) return kIoError;
-  }
-  return read_pages(offset, out);
+  if (mode_ == Mode::kLeavingWal) provide(Need::kNothing), wal_.use_plain_busy();
+  // PRAGMA journal_mode reads only page 1, and then unlocks.
+  if (mode_ == Mode::kLeavingWal ? offset >= std::int64_t{kPageSizeMin} : mode_ == Mode::kWal && !wal_.has_read_lock())
+    return database_.tell(kNeedsUsualLocks), kIoError;
+  if (!journal_.has_snapshot() && (mode_ == Mode::kWal || journal_.begin_read() != 0)) return kIoError;
+  const std::int64_t page_size = replayer_.snapshot().page_size;
+  return mode_ == Mode::kWal ? read_by_pages(replayer_, offset, out, journal_.size(), page_size)
+                             : read_by_pages(journal_, offset, out, journal_.size(), page_size);
 }
 
 int Connection::read(File file, std::int64_t offset, base::Bytes& out) {
@@ -185,20 +203,24 @@ int Connection::read(File file, std::int64_t offset, base::Bytes& out) {
   const base::MutexLock lock(mutex_);
   if (file == File::kDatabase) return read_database(offset, out);
   if (file == File::kJournal) return journal_.journal().read(offset, out);
-  return wal_.has_read_lock() || replayer_.is_writing() ? replayer_.read_wal(offset, out) : (out.clear(), 0);
+  const bool has_frames = mode_ == Mode::kWal && replayer_.is_reading() && (wal_.has_read_lock() || is_writing_);
+  return has_frames ? wal_.read(offset, out) : wal_.has_read_lock() ? kIoError : (out.clear(), 0);
 }
 
 int Connection::write(File file, std::int64_t offset, base::ByteView bytes) {
   if (file == File::kIndex) return index_.write(static_cast<std::size_t>(offset), bytes), 0;
   const base::MutexLock lock(mutex_);
-  if (file == File::kDatabase && !is_locked_ && !has_journal_) {
-    database_.tell("only SQLite may write to the file; copy data into the database with `hiqlite import --db NAME`");
+  if (file == File::kDatabase && mode_ == Mode::kUnlocked) {
+    database_.tell(
+        "only SQLite may write to the file, with its usual locks; copy data into the database with `hiqlite import "
+        "--db NAME`");
     return EPERM;
   }
-  if (in_wal_mode_ != (file == File::kWal) || (in_wal_mode_ && !replayer_.is_writing()))
+  if (file == File::kWal ? mode_ != Mode::kWal || !replayer_.is_writing() : mode_ != Mode::kEmpty)
     return database_.tell(kNeedsUsualLocks), kLostWrite;
   if (file == File::kWal) return wal_.write(offset, bytes);
-  return file == File::kJournal ? journal_.write_journal(offset, bytes) : journal_.write(offset, bytes);
+  return after_journal_call(file == File::kJournal ? journal_.write_journal(offset, bytes)
+                                                   : journal_.write(offset, bytes));
 }
 
 }  // namespace cli::mount

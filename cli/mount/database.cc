@@ -18,8 +18,8 @@ constexpr base::Micros kAskAgainAfter = 50 * base::kMillisecond;
 
 }  // namespace
 
-MountedDatabase::MountedDatabase(MappedPath mapped, std::string data_dir, std::string parameters)
-    : mapped_(std::move(mapped)), data_dir_(std::move(data_dir)), parameters_(std::move(parameters)) {}
+MountedDatabase::MountedDatabase(MappedPath mapped, std::string data_dir, std::string parameters, vfs::ReadLevel level)
+    : mapped_(std::move(mapped)), data_dir_(std::move(data_dir)), parameters_(std::move(parameters)), level_(level) {}
 
 void MountedDatabase::tell(const std::string& text) const {
   base::tell_once("hiqlite: " + mapped_.given + ": " + text);

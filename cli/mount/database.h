@@ -2,6 +2,7 @@
 // opens connections of the shim. Any thread.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <cstdint>
 #include <memory>
@@ -9,27 +10,34 @@
 
 #include "base/result.h"
 #include "base/sqlite_handle.h"
+#include "cli/mount/idle_connections.h"
 #include "cli/run/mapped_path.h"
+#include "vfs/read_level.h"
 
 namespace cli::mount {
 
 class MountedDatabase {
  public:
-  // `parameters`: of the shim's URI, each behind an "&".
-  MountedDatabase(MappedPath mapped, std::string data_dir, std::string parameters);
+  // `parameters`: of the shim's URI, each behind an "&". `level`: the one among them.
+  MountedDatabase(MappedPath mapped, std::string data_dir, std::string parameters, vfs::ReadLevel level);
 
   [[nodiscard]] const MappedPath& mapped() const { return mapped_; }
   [[nodiscard]] const std::string& data_dir() const { return data_dir_; }
+  [[nodiscard]] const vfs::ReadLevel& level() const { return level_; }
 
   // An error: that is not known until `deadline` (R25), or another connection is creating the database.
   base::Result<bool> exists(base::Micros deadline);
-  // A database that does not exist is an empty file once the program has created that file. Before, the file is missing.
-  void touch() { is_touched_ = true; }
-  [[nodiscard]] bool is_touched() const { return is_touched_; }
+  [[nodiscard]] bool is_known_to_exist() const { return exists_; }
+  // Its placeholder is gone, so it may have been dropped.
+  void doubt() {
+    exists_ = false;
+    for (IdleConnections& each : idle_) each.close_unused(0);
+  }
 
   enum class Reads : std::uint8_t { kAsConfigured, kLocal };
   // The connection has read once, so its WAL is open. The database must exist.
   base::Result<base::Connection> open(Reads reads);
+  IdleConnections& idle(Reads reads) { return idle_[static_cast<std::size_t>(reads)]; }
 
   // SQLite names the page size of a new database only behind its write lock, where no call can return SQLITE_BUSY. So creators
   // exclude each other by a lock of the cluster, which they release when they have the write lock of the new database.
@@ -60,8 +68,9 @@ class MountedDatabase {
   const MappedPath mapped_;
   const std::string data_dir_;
   const std::string parameters_;
-  std::atomic<bool> exists_ = false;  // a drop ends the program
-  std::atomic<bool> is_touched_ = false;
+  const vfs::ReadLevel level_;
+  std::atomic<bool> exists_ = false;
+  std::array<IdleConnections, 2> idle_;  // by Reads
 };
 
 }  // namespace cli::mount

@@ -1,6 +1,7 @@
 // One fcntl() lock or unlock of the program, and the bytes that SQLite locks (os_unix.c, wal.c).
 #pragma once
 
+#include <fcntl.h>
 #include <sys/types.h>
 
 #include <cstdint>
@@ -25,6 +26,24 @@ struct FileLock {
   std::int64_t start = 0;
   std::uint64_t owner = 0;  // the kernel's name for the holder
   pid_t process = 0;        // 0 for an unlock
+  std::int64_t length = 0;  // 0: to the end
+
+  static FileLock of(const struct flock& range, std::uint64_t owner) {
+    const Type type = range.l_type == F_RDLCK   ? Type::kShared
+                      : range.l_type == F_WRLCK ? Type::kExclusive
+                                                : Type::kUnlock;
+    return {type, range.l_start, owner, range.l_pid, range.l_len};
+  }
+  // Without its process.
+  [[nodiscard]] struct flock range() const {
+    struct flock made {};
+    made.l_type = static_cast<short>(type == Type::kShared ? F_RDLCK : type == Type::kExclusive ? F_WRLCK : F_UNLCK);
+    made.l_start = start;
+    made.l_len = length;
+    return made;
+  }
+  [[nodiscard]] bool is_of_sqlite() const { return start >= kPendingByte && start <= kSharedRange && length != 0; }
+  [[nodiscard]] bool covers(std::int64_t byte) const { return start <= byte && (length == 0 || byte - start < length); }
 };
 
 }  // namespace cli::mount

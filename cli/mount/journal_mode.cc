@@ -64,9 +64,8 @@ int JournalMode::begin_write(pid_t process) {
 }
 
 // A program without the mount takes no creation lock, and may have come first.
-int JournalMode::create(base::ByteView journal_header) {
+int JournalMode::create(std::uint32_t wanted) {
   const auto lock = std::move(creation_lock_);
-  const std::uint32_t wanted = base::load_be32(&journal_header[kJournalPageSizeAt]);
   if (const base::Status created = database_.create(wanted); !created) return refuse(base::to_string(created.error()));
   base::Bytes first;
   has_lost_creation_ = begin_read() != 0 || replayer_.begin_write(creator_) != Replayer::Lock::kGranted ||
@@ -119,20 +118,27 @@ int JournalMode::append_frame(pages::PageNo page, base::ByteView image, pages::P
   return error;
 }
 
+// journal_mode=MEMORY and OFF mark no commit. But a new database that has spilled no page is written in order, from page 1 to its last.
 int JournalMode::write(std::int64_t offset, base::ByteView bytes) {
+  const bool has_journal = journal_.size() != 0;
+  if (!has_journal && is_writing() && (!is_empty_ || (offset != 0 && first_page_.empty())))
+    return refuse(
+        "with journal_mode=MEMORY or OFF, the first transaction of a new database must fit into the page cache, and no "
+        "cursor may outlast it; create a table first, or use another journal mode");
+  if (!has_journal && creation_lock_ != nullptr)
+    if (const int error = create(static_cast<std::uint32_t>(bytes.size())); error != 0) return error;
   if (has_lost_creation_)
     return refuse("another connection has created the database meanwhile; run the transaction again");
-  if (!replayer_.is_writing())
-    return refuse(
-        "the mount cannot serve locking_mode=EXCLUSIVE, or a VFS without SQLite's usual locks; use the defaults");
-  if (journal_.size() == 0)
-    return refuse(
-        "the mount cannot serve journal_mode=MEMORY or OFF, which mark no commit; never set these, and use WAL, "
-        "DELETE, TRUNCATE or PERSIST");
+  if (!replayer_.is_writing()) return refuse(kNeedsUsualLocks);
   if (bytes.size() == 1 && offset >= size()) return 0;  // SQLITE_FCNTL_CHUNK_SIZE without fallocate()
   if (bytes.size() != page_size() || offset % page_size() != 0 || offset / page_size() >= UINT32_MAX)
     return refuse_page_size();
   const auto page = static_cast<pages::PageNo>(offset / page_size() + 1);
+  const int error = write_page(page, bytes);
+  return error == 0 && !has_journal && page == base::load_be32(&first_page_[kPageCountAt]) ? end_journal() : error;
+}
+
+int JournalMode::write_page(pages::PageNo page, base::ByteView bytes) {
   page_count_ = std::max(page_count_.value_or(base_count()), page);
   if (page == 1) return first_page_.assign(bytes.begin(), bytes.end()), 0;
   const auto found = frames_.find(page);
@@ -156,7 +162,7 @@ int JournalMode::write_journal(std::int64_t offset, base::ByteView bytes) {
     return kIoError;
   }
   if (creation_lock_ != nullptr && offset == 0 && bytes.size() > kJournalHeaderSize)
-    if (const int error = create(bytes); error != 0) return error;
+    if (const int error = create(base::load_be32(&bytes[kJournalPageSizeAt])); error != 0) return error;
   return journal_.write(offset, bytes);
 }
 
@@ -178,7 +184,6 @@ int JournalMode::commit() {
   set_version_and_counter(image, 2, real_counter + 1);
   if (const int error = append_frame(1, image, count); error != 0) return error;
   counter_ = base::load_be32(&first_page_[kCounterAt]);
-  wants_wal_ = first_page_[kWriteVersionAt] == std::byte{2};
   is_empty_ = false;
   return 0;
 }

@@ -1,6 +1,6 @@
-// JournalMode: a connection with a rollback journal, and any connection to a database that does not exist yet. The database stays in
-// WAL mode. The pages that SQLite writes become frames, and the end of its journal commits them (docs/internals/mount.md,
-// "Rollback journals"). One thread at a time; methods return 0 or an errno.
+// JournalMode: a connection to a database that does not exist yet, or one that has just left WAL mode, until it unlocks the file.
+// The pages that SQLite writes become frames, and the end of its journal commits them (docs/internals/mount.md, "A new database").
+// One thread at a time; methods return 0 or an errno.
 #pragma once
 
 #include <cstdint>
@@ -39,15 +39,15 @@ class JournalMode {
   // --- the journal ---
   JournalFile& journal() { return journal_; }
   int write_journal(std::int64_t offset, base::ByteView bytes);
-  // SQLite has deleted, truncated or zeroed the journal. That ends a commit and a rollback alike.
+  // SQLite has truncated or zeroed the journal, or has deleted it and returns to SHARED. That ends a commit and a rollback alike.
   int end_journal();
-  // Whether the last commit has asked for WAL mode. That is forgotten then.
-  bool take_wish_for_wal() { return std::exchange(wants_wal_, false); }
+  [[nodiscard]] bool is_writing() const { return creation_lock_ != nullptr || replayer_.is_writing(); }
 
  private:
   [[nodiscard]] std::uint32_t page_size() const { return replayer_.snapshot().page_size; }
   [[nodiscard]] pages::PageNo base_count() const { return is_empty_ ? 0 : replayer_.snapshot().page_count; }
-  int create(base::ByteView journal_header);
+  int create(std::uint32_t wanted);  // the page size
+  int write_page(pages::PageNo page, base::ByteView bytes);
   int append_frame(pages::PageNo page, base::ByteView image, pages::PageNo size_after = 0);
   int commit();
   int refuse(const std::string& why);
@@ -56,7 +56,6 @@ class JournalMode {
   MountedDatabase& database_;
   Replayer& replayer_;
   JournalFile journal_;
-  bool wants_wal_ = false;
 
   // The real change counter does not change in WAL mode. SQLite gets this one, which is far from any real one that it has cached.
   std::uint32_t counter_ = 0;

@@ -1,7 +1,6 @@
 // See local_view.h.
 #include "cli/mount/local_view.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/os/posix_env.h"
@@ -9,37 +8,47 @@
 namespace cli::mount {
 namespace {
 
-constexpr std::int64_t kUnknownSize = 4096;
-constexpr base::Micros kStatPatience = base::kSecond;
+constexpr base::Micros kBriefPatience = base::kSecond;
+constexpr base::Micros kLongPatience = 10 * base::kSecond;  // as the default of commit_timeout_ms
+// Without a quorum, most calls of stat() do not wait.
+constexpr base::Micros kUnfreshPause = 5 * base::kSecond;
+
+std::uint64_t version_of(const std::unique_ptr<Replayer>& replayer) {
+  return replayer != nullptr ? replayer->snapshot().version << 2 | 3 : 2;
+}
 
 }  // namespace
 
-std::optional<std::int64_t> LocalView::size() {
-  const auto exists = database_.exists(base::now() + kStatPatience);
-  if (exists && !*exists) return database_.is_touched() ? std::optional<std::int64_t>(0) : std::nullopt;
+LocalView::Snapshot::Snapshot(std::unique_ptr<Replayer> replayer, base::Micros changed)
+    : size(replayer ? std::int64_t{replayer->snapshot().page_count} * replayer->snapshot().page_size : 0),
+      version(version_of(replayer)),
+      changed_at(changed),
+      is_fresh(!replayer || replayer->snapshot().has_wished_level),
+      replayer_(std::move(replayer)) {}
+
+int LocalView::Snapshot::read(std::int64_t offset, base::Bytes& out) {
   const base::MutexLock lock(mutex_);
-  if (!exists || replayer_.begin_read() != Replayer::Lock::kGranted) return kUnknownSize;
-  const std::int64_t size = std::int64_t{replayer_.snapshot().page_count} * replayer_.snapshot().page_size;
-  if (std::exchange(state_, replayer_.snapshot().state) != replayer_.snapshot().state)
-    changed_at_ = base::posix_env().wall_clock();
-  replayer_.end_read();
-  return size;
+  if (replayer_ == nullptr) return out.clear(), 0;
+  return read_by_pages(*replayer_, offset, out, size, replayer_->snapshot().page_size);
 }
 
-timespec LocalView::changed_at() const {
-  const base::Micros time = changed_at_;
-  return {time / base::kSecond, time % base::kSecond * 1000};
-}
-
-// SQLite reads the header again under its first lock. So zeros do no harm, while an error would fail an open that can succeed later.
-void LocalView::read_header(base::Bytes& out) {
-  const auto exists = database_.exists(base::now() + kStatPatience);
-  if (exists && !*exists) return out.clear();
-  const base::MutexLock lock(mutex_);
-  base::Bytes first;
-  if (exists && replayer_.begin_read() == Replayer::Lock::kGranted && replayer_.read_page(1, first) == 0)
-    std::copy_n(first.begin(), out.size(), out.begin());
-  replayer_.end_read();
+LocalView::SharedSnapshot LocalView::take(Patience patience) {
+  base::Micros wait = patience == Patience::kLong ? kLongPatience : kBriefPatience;
+  const auto exists = database_.exists(base::now() + wait);
+  if (!exists) return nullptr;
+  auto replayer = *exists ? std::make_unique<Replayer>(database_, MountedDatabase::Reads::kLocal) : nullptr;
+  base::MutexLock lock(mutex_);
+  if (replayer != nullptr) {
+    if (patience == Patience::kBrief && unfresh_at_ != 0 && base::now() < unfresh_at_ + kUnfreshPause) wait = 0;
+    lock.unlock();
+    replayer->wish_for(database_.level(), wait);
+    if (replayer->begin_read() != Replayer::Lock::kGranted) return nullptr;
+    lock.lock();
+    if (wait != 0) unfresh_at_ = replayer->snapshot().has_wished_level ? 0 : base::now();
+  }
+  const std::uint64_t version = version_of(replayer);
+  if (std::exchange(version_, version) != version) changed_at_ = base::posix_env().wall_clock();
+  return std::make_shared<Snapshot>(std::move(replayer), changed_at_);
 }
 
 }  // namespace cli::mount

@@ -1,49 +1,88 @@
-// MountNamespace: the private mounts of a program. Nothing of them is on disk, no other process sees them, and they end with their
-// last process (docs/internals/mount.md, "The namespace"). The only thread of its process, until enter() has returned; then the main thread.
+// MountNamespace: the private mounts of a program. No other process sees them, and they end with their last process
+// (docs/internals/mount.md, "The namespace"). The only thread of its process, until start() has returned; then any thread.
 //
 //   POINT            a tmpfs
-//   POINT/.files     the FUSE file system (file_system.h)
-//   POINT/.link<k>   a link to POINT/.files/new<k>. It is bound over the placeholder of database k, which then cannot be renamed or deleted
-//   POINT/.pin<n>    a folder above a placeholder, with a mount on it. So that folder cannot be renamed either
+//   POINT/.files     the FUSE file system (files/file_system.h), from which its nodes are bound elsewhere
+//   POINT/.pin<n>    a folder above a database, with a mount on it. So that folder cannot be renamed
 //
-// No method touches the FUSE file system: a process that waits for its own mount cannot be killed.
+// A thread that waits for its own process's mount cannot be killed while it keeps /dev/fuse open. So only one thread touches that
+// file system, and it has descriptors of its own.
 #pragma once
 
 #include <sys/types.h>
 
-#include <cstddef>
+#include <functional>
+#include <limits>
+#include <memory>
 #include <string>
+#include <utility>
+#include <vector>
 
+#include "base/future.h"
+#include "base/lane.h"
 #include "base/result.h"
+#include "cli/mount/files/node.h"
 #include "cli/run/descriptor.h"
 
 namespace cli::mount {
 
+// Waits for the result.
+template <class Work>
+auto run_on(base::Lane& lane, Work work) {
+  const auto result = std::make_shared<base::Future<decltype(work())>>();  // shared with the lane
+  lane.post([result, &work] { result->set(work()); });
+  return *result->poll_until(std::numeric_limits<base::Micros>::max());
+}
+
 class MountNamespace {
  public:
-  // Moves this process into a mount namespace, and mounts at `point`, a folder. Without CAP_SYS_ADMIN that takes a user namespace too,
-  // in which the process keeps its ids. kPermission: the message says what the machine lacks.
-  base::Status enter(const std::string& point);
+  // Moves this thread into a mount namespace, and mounts at `point`, a folder. Without CAP_SYS_ADMIN that takes a user namespace too,
+  // in which the process keeps its ids. Threads that `outside` starts see none of the mounts. kPermission: the message says what the machine lacks.
+  base::Status enter(const std::string& point, const std::function<void()>& outside);
   [[nodiscard]] bool has_user_namespace() const { return has_user_namespace_; }
   [[nodiscard]] int device() const { return device_.get(); }
+  // After enter(), and before all that follows.
+  base::Status start();
 
-  // `path`: of a regular file.
-  base::Status cover(const std::string& path, std::size_t database);
-  [[nodiscard]] bool covers(const std::string& path) const;
+  struct Folder {
+    std::string path;
+    int fd = -1;  // it is never closed
+  };
+  // `path` has no links.
+  base::Result<Folder> pin(const std::string& path);
+
+  struct Binding {
+    std::string name;
+    SharedNode node;
+  };
+  // `thread`: of the program, which must see the change; or 0. Returns 0 or an errno.
+  int bind(const Folder& folder, const std::vector<Binding>& bindings, pid_t thread);
+  void unbind(const Folder& folder, const std::string& name, pid_t thread);
+  // `spared`: a folder that stays the one on disk, if it is below `path`.
+  base::Status cover_folder(const std::string& path, const SharedNode& node, const std::string& spared);
+  bool covers(const std::string& path);
+  // Of the thread that has entered.
+  void change_directory(const std::string& path);
 
  private:
+  using Act = std::function<int(const std::string& point, const std::string& folder)>;
   base::Status unshare();
   base::Status mount_files();
-  base::Status pin_folders(const std::string& path);
+  [[nodiscard]] std::string own_point() const;
+  int act_for(pid_t thread, const Folder& folder, const Act& act);
 
   std::string point_;
-  dev_t point_device_ = 0;
+  dev_t files_device_ = 0;
   bool has_user_namespace_ = false;
-  int pin_count_ = 0;
+  bool has_all_users_ = false;
   Descriptor device_;
+  std::unique_ptr<base::ThreadLane> lane_;
+  ino_t own_namespace_ = 0;  // these two are used on lane_
+  int pin_count_ = 0;
 };
 
-bool is_link_to_mount(const std::string& path);
+// The path, or the nearest folder above it, is served by a launcher's mount.
+bool is_on_mount(const std::string& path);
 // Such as those that systemd gives to a service. They end in a user namespace.
 bool has_ambient_capabilities();
 // For the programs that this thread starts: they do not inherit the right to mount.

@@ -20,8 +20,9 @@
 #include "base/os/posix_env.h"
 #include "cli/command.h"
 #include "cli/host.h"
-#include "cli/mount/file_system.h"
-#include "cli/mount/folders.h"
+#include "cli/mount/files/bound_file.h"
+#include "cli/mount/files/covered_folder.h"
+#include "cli/mount/files/file_system.h"
 #include "cli/mount/mount_namespace.h"
 #include "cli/mount/mounting.h"
 #include "cli/mount/use_watch.h"
@@ -33,28 +34,36 @@ namespace {
 
 // A switched link causes no event.
 constexpr int kLookEveryMs = 500;
+constexpr int kChangePauseMs = 20;   // each open of the program changes the mounts
 constexpr int kCopyLookEveryMs = 1;  // a path without its mount fails the program's opens
 constexpr base::Micros kOpenWithin = 10 * base::kSecond;
 constexpr char kRootsPoint[] = "/run/hiqlite-mount";
 
-// The program of root may change to a user who cannot enter `data_dir`. The folder stays empty outside the namespace.
+// Root's is out of the way of a program that changes the owner of its folders.
 base::Result<std::string> make_mount_point(const std::string& data_dir) {
   const auto make = [](const std::string& path) { return ::mkdir(path.c_str(), 0755) == 0 || errno == EEXIST; };
   if (::geteuid() == 0 && make(kRootsPoint)) return std::string(kRootsPoint);
-  if (make(data_dir + "/.hiqlite-mount")) return data_dir + "/.hiqlite-mount";
+  if (make(data_dir + kOwnFolder)) return data_dir + kOwnFolder;
   return base::make_error(base::Code::kPermission,
-                          "cannot create " + data_dir + "/.hiqlite-mount: " + std::strerror(errno));
+                          "cannot create " + data_dir + kOwnFolder + ": " + std::strerror(errno));
 }
+
+bool is_below(const std::string& path, const std::string& folder) { return (path + "/").starts_with(folder + "/"); }
 
 class MountProcess {
  public:
   explicit MountProcess(MountSettings settings) : settings_(std::move(settings)), signals_(take_over_signals()) {}
 
   base::Result<Ending> run() {
+    std::error_code missing;
+    const std::string directory = std::filesystem::current_path(missing);
     HQL_ASSIGN(point, make_mount_point(settings_.data_dir));
-    HQL_TRY(mounts_.enter(point));
+    HQL_TRY(mounts_.enter(point, [this] { outside_ = base::ThreadLane::start("hql-outside"); }));
+    HQL_TRY(mounts_.start());
     const Descriptor changes(::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC));
-    for (const MappedPath& mapped : settings_.paths) HQL_TRY(add(mapped));
+    HQL_TRY(run_on(*outside_, [&] { return serve(point); }));
+    for (const Cover& cover : covers_)
+      if (cover.is_folder && is_below(directory, cover.place())) mounts_.change_directory(directory);
     withhold_right_to_mount();
     const auto program =
         start_child(settings_.has_lock ? Role::kExclusive : Role::kProgram, settings_.program, own_environment());
@@ -64,48 +73,96 @@ class MountProcess {
       files.rlim_cur = files.rlim_max;
       ::setrlimit(RLIMIT_NOFILE, &files);
     }
+    bool has_changed = false;
+    for (const base::Micros began = base::now();;) {
+      std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {has_changed ? -1 : changes.get(), POLLPRI, 0}}};
+      ::poll(waiting.data(), waiting.size(),
+             uncovered_at_ != 0 ? kCopyLookEveryMs
+             : has_changed      ? kChangePauseMs
+                                : kLookEveryMs);
+      has_changed = waiting[1].revents != 0;
+      const std::optional<Ending> ended = take_signals();
+      if (ended ? ended->code == 0 : base::now() >= began + kOpenWithin) warn_if_unused();
+      if (ended) return *ended;
+      HQL_TRY(run_on(*outside_, [this] { return keep_covered(); }));
+    }
+  }
+
+  void end_descendants() const { kill_descendants({}); }
+
+ private:
+  // A database file, or a folder.
+  struct Cover {
+    MappedPath mapped;
+    bool is_folder = false;
+
+    [[nodiscard]] std::string place() const { return mapped.place(); }
+  };
+
+  // --- outside the program's mounts ---
+  base::Status serve(const std::string& point) {
+    for (const MappedPath& mapped : settings_.paths)
+      if (mapped.is_pattern()) covers_.push_back({mapped, true});
+    files_.emplace(settings_, [this](Trouble trouble, const MountedDatabase& database, pid_t thread) {
+      settle(trouble, database, thread);
+    });
+    folders_.emplace(*files_);
+    for (const MappedPath& mapped : settings_.paths)
+      if (!mapped.is_pattern()) HQL_TRY(add(mapped));
+    leave_outermost_covers();
     // The shim looks for a plain file of a new database's name in the working directory.
     if (::chdir(point.c_str()) != 0) return base::make_error(base::Code::kIo, point + ": " + std::strerror(errno));
     HQL_ASSIGN(host, open_attached_host(settings_.data_dir));
     host_ = std::move(host);
-    HQL_TRY(serve_files(mounts_.device(), folders_, [this](pid_t thread) { note_lost_write(thread); }));
-    is_serving_ = true;
-    watch_.emplace(folders_, point, settings_.data_dir);
-    for (const base::Micros began = base::now();;) {
-      std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {changes.get(), POLLPRI, 0}}};
-      ::poll(waiting.data(), waiting.size(), uncovered_at_ != 0 ? kCopyLookEveryMs : kLookEveryMs);
-      const std::optional<Ending> ended = take_signals();
-      if (ended ? ended->code == 0 : base::now() >= began + kOpenWithin) warn_if_unused();
-      if (ended) return *ended;
-      HQL_TRY(keep_covered());
-    }
+    HQL_TRY(serve_files(mounts_.device()));
+    watch_.emplace(settings_);
+    for (const Cover& cover : covers_) HQL_TRY(mount(cover));
+    return {};
   }
 
-  // A process that waits for an answer of the mount ends only when it has one, or when this process has ended.
-  void end_descendants() const {
-    if (is_serving_) kill_descendants({});
-    if (!is_serving_ && program_ != 0) ::kill(program_, SIGKILL);
-  }
-
- private:
   // A database that does not exist gets a reservation to mount on. Only one that was there before is an empty file for the program.
   base::Status add(const MappedPath& mapped) {
     std::error_code missing;
     const std::string place = mapped.place();
-    Folders::Database& database = folders_.databases().emplace_back(mapped, settings_.data_dir, settings_.parameters);
     if (vfs::look_at(place) == vfs::AtPath::kReserved && !vfs::is_mount_point(place)) {
-      database.shared.touch();
+      files_->get(mapped)->is_touched = true;
       ::chmod(place.c_str(),
               static_cast<mode_t>(std::filesystem::status(place, missing).permissions()) | vfs::kMountPointBit);
     }
     HQL_TRY(vfs::put_placeholder(place, vfs::AtPath::kReserved, mapped.name, settings_.data_dir,
                                  0644 | vfs::kMountPointBit));
-    covered_.push_back(std::filesystem::is_symlink(mapped.path, missing) ? place : mapped.path);
-    return mounts_.cover(covered_.back(), covered_.size() - 1);
+    // A bound file needs room for a -wal beside it.
+    const std::string folder = std::filesystem::path(place).parent_path();
+    const bool is_writable = ::faccessat(AT_FDCWD, folder.c_str(), W_OK, AT_EACCESS) == 0;
+    covers_.push_back(is_writable ? Cover{mapped} : Cover{{.given = folder, .path = folder}, true});
+    return {};
+  }
+
+  void leave_outermost_covers() {
+    std::vector<Cover> all = std::exchange(covers_, {});
+    std::stable_sort(all.begin(), all.end(), [](const Cover& a, const Cover& b) { return a.place() < b.place(); });
+    for (const Cover& cover : all)
+      if (std::none_of(covers_.begin(), covers_.end(),
+                       [&](const Cover& outer) { return is_below(cover.place(), outer.place()); }))
+        covers_.push_back(cover);
+  }
+
+  base::Status mount(const Cover& cover) {
+    const std::string place = cover.place();
+    if (!cover.is_folder) return bind_file(mounts_, files_->get(cover.mapped), place);
+    if (place == "/")
+      return base::make_error(base::Code::kRefused,
+                              "the mount cannot serve a database in /, which is not writable; give it a folder");
+    HQL_ASSIGN(root, folders_->root_at(place));
+    return mounts_.cover_folder(place, root, settings_.data_dir);
   }
 
   // Another process can replace or delete the file below a mount, which removes that mount. A deployment puts a copy of the placeholder there.
   base::Status keep_covered() {
+    if (base::now() >= ticked_at_ + kLookEveryMs / 2 * base::kMillisecond) {
+      ticked_at_ = base::now();
+      files_->tick();
+    }
     const base::Status covered = cover_copies();
     if (covered) uncovered_at_ = 0;
     if (!covered && uncovered_at_ == 0) uncovered_at_ = base::now();
@@ -113,38 +170,53 @@ class MountProcess {
   }
 
   base::Status cover_copies() {
-    for (std::size_t at = 0; at < covered_.size(); ++at) {
-      if (mounts_.covers(covered_[at])) continue;
-      if (vfs::look_at(covered_[at]) != vfs::AtPath::kPlaceholder)
+    for (const Cover& cover : covers_) {
+      if (mounts_.covers(cover.mapped.path)) continue;
+      if (std::error_code missing; cover.is_folder ? !std::filesystem::is_directory(cover.place(), missing)
+                                                   : vfs::look_at(cover.place()) != vfs::AtPath::kPlaceholder)
         return base::make_error(
             base::Code::kRefused,
-            settings_.paths[at].given +
+            cover.mapped.given +
                 " was deleted or replaced, or its database was dropped, so the path no longer leads to the "
                 "mount. The program was killed; start the launcher again");
-      HQL_TRY(mounts_.cover(covered_[at], at));
+      HQL_TRY(mount(cover));
     }
     return {};
   }
 
+  // A write cannot fail with SQLITE_BUSY, and drivers ignore an error behind the rows of RETURNING. Any thread.
+  void settle(Trouble trouble, const MountedDatabase& database, pid_t thread) {
+    const std::string& given = database.mapped().given;
+    if (trouble == Trouble::kKeptLock) {
+      say(given +
+          ": the program keeps its lock after a commit, and would see no other, so its process is killed; use "
+          "locking_mode=NORMAL");
+    } else if (trouble == Trouble::kFullDisk) {
+      const bool goes_on = settings_.lost_write != "strict";
+      say(given +
+          ": the disk is full, and a write of the program has failed. Its driver might report success, as after "
+          "RETURNING" +
+          (goes_on ? "; --lost-write strict ends such a program" : ", so its process is killed"));
+      if (goes_on) return;
+    } else {
+      if (settings_.lost_write == "error") return;
+      say("a write of the program has failed. Its driver might report success, so its process is killed; "
+          "--lost-write error lets it go on");
+    }
+    has_killed_ = true;
+    if (thread > 0) ::kill(thread, SIGKILL);
+  }
+
+  // --- main thread ---
   // A program with a wrong path may end before UseWatch has seen its file.
   void warn_if_unused() {
-    const auto was_opened = [](const Folders::Database& database) { return database.was_opened.load(); };
-    if (settings_.is_init || std::exchange(has_looked_at_use_, true) ||
-        std::any_of(folders_.databases().begin(), folders_.databases().end(), was_opened))
+    if (settings_.is_init || settings_.paths.front().is_pattern() || std::exchange(has_looked_at_use_, true) ||
+        files_->was_opened)
       return;
     say("the program has not opened " + settings_.paths.front().given +
         (settings_.paths.size() > 1 ? " or another --db" : "") +
         " so far. A SQLite file at any other path is not replicated; `hiqlite run --check -- PROGRAM` lists the "
         "program's files");
-  }
-
-  // A write cannot fail with SQLITE_BUSY, and drivers ignore an error behind the rows of RETURNING. Any thread.
-  void note_lost_write(pid_t thread) {
-    if (!settings_.ends_lost_writer || thread <= 0) return;
-    say("a write of the program has failed. Its driver might report success, so its process is killed; "
-        "--lost-write error lets it go on");
-    has_killed_ = true;
-    ::kill(thread, SIGKILL);
   }
 
   // Only the parent's signals are passed on. Those of the terminal, and those for the process group, reach the program anyway.
@@ -169,13 +241,15 @@ class MountProcess {
   const Descriptor signals_;
   const pid_t parent_ = ::getppid();
   MountNamespace mounts_;
-  std::vector<std::string> covered_;  // by database
+  std::unique_ptr<base::ThreadLane> outside_;  // it and the threads that it starts see the files on disk
+  std::vector<Cover> covers_;
   base::Connection host_;
-  Folders folders_;
+  std::optional<DatabaseFiles> files_;
+  std::optional<CoveredFolders> folders_;
   std::optional<UseWatch> watch_;
   pid_t program_ = 0;
   base::Micros uncovered_at_ = 0;  // 0: all paths lead to the mount
-  bool is_serving_ = false;
+  base::Micros ticked_at_ = 0;
   bool has_looked_at_use_ = false;
   std::atomic<bool> has_killed_ = false;
 };

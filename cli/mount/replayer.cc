@@ -23,7 +23,18 @@ bool is_busy_code(int rc) { return (rc & 0xff) == SQLITE_BUSY; }
 
 }  // namespace
 
-int Replayer::lock_index(int slot, int flags) { return main_->pMethods->xShmLock(main_, slot, 1, flags); }
+Replayer::~Replayer() {
+  end_read();
+  if (db_ == nullptr || has_failed_) return;
+  sqlite3_file_control(db_.get(), "main", vfs::Replay::kOperation, nullptr);
+  database_.idle(reads_).give(std::move(db_));
+}
+
+int Replayer::lock_index(int slot, int flags) {
+  const int rc = main_->pMethods->xShmLock(main_, slot, 1, flags);
+  has_failed_ = has_failed_ || rc != SQLITE_OK;
+  return rc;
+}
 
 bool Replayer::is_retry() const { return base::now() - refused_at_ < kRetryWithin; }
 
@@ -56,17 +67,27 @@ base::Result<bool> Replayer::find_database() {
   return exists;
 }
 
-int Replayer::open() {
-  auto db = database_.open(reads_);
-  if (!db) return db.error().sqlite_code != 0 ? db.error().sqlite_code : SQLITE_CANTOPEN;
-  if (sqlite3_file_control(db->get(), "main", vfs::Replay::kOperation, &replay_) != SQLITE_OK) {
+int Replayer::adopt(base::Connection db) {
+  if (sqlite3_file_control(db.get(), "main", vfs::Replay::kOperation, &replay_) != SQLITE_OK) {
     database_.tell("libhiqlite.so is of another release than the command; start the launcher again");
     return SQLITE_CANTOPEN;
   }
-  db_ = std::move(*db);
+  db_ = std::move(db);
   sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_FILE_POINTER, &main_);
   sqlite3_file_control(db_.get(), "main", SQLITE_FCNTL_JOURNAL_POINTER, &wal_);
-  return SQLITE_OK;
+  return lock_index(kShimRead, SQLITE_SHM_LOCK | SQLITE_SHM_SHARED);
+}
+
+// An idle connection fails if its database was restored or dropped meanwhile.
+int Replayer::lock_for_reading() {
+  if (db_ != nullptr) return lock_index(kShimRead, SQLITE_SHM_LOCK | SQLITE_SHM_SHARED);
+  while (base::Connection idle = database_.idle(reads_).take()) {
+    if (const int rc = adopt(std::move(idle)); rc == SQLITE_OK || is_busy_code(rc)) return rc;
+    db_.reset();
+  }
+  auto db = database_.open(reads_);
+  if (!db) return db.error().sqlite_code != 0 ? db.error().sqlite_code : SQLITE_CANTOPEN;
+  return adopt(std::move(*db));
 }
 
 Replayer::Lock Replayer::begin_read() {
@@ -76,14 +97,11 @@ Replayer::Lock Replayer::begin_read() {
   if (must_give_up()) return refuse(Lock::kBusy);
   replay_.may_wait = credit_ > 0;
   replay_.expects_write = is_contended_ && replay_.may_wait;
-  int rc = db_ == nullptr ? open() : SQLITE_OK;
-  if (rc == SQLITE_OK) rc = lock_index(kShimRead, SQLITE_SHM_LOCK | SQLITE_SHM_SHARED);
+  const int rc = lock_for_reading();
   waited_ = base::now() - began;
   is_reading_ = rc == SQLITE_OK;
   read_was_refused_ = is_busy_code(rc);
   if (is_reading_ && replay_.expects_write) early_lock_ends_at_ = base::now() + vfs::kReservationMax;
-  // No statement was prepared on a local connection, so that may go on with a restored database.
-  if (!is_reading_ && reads_ == MountedDatabase::Reads::kLocal) db_.reset();
   return is_reading_ ? Lock::kGranted : refuse(read_was_refused_ ? Lock::kBusy : Lock::kBroken);
 }
 
@@ -149,6 +167,7 @@ int Replayer::read_wal(std::int64_t offset, base::MutableByteView out) {
 int Replayer::write_wal(std::int64_t offset, base::ByteView bytes) {
   if (!is_writing_) return kLostWrite;
   const int rc = wal_->pMethods->xWrite(wal_, bytes.data(), static_cast<int>(bytes.size()), offset);
+  has_failed_ = has_failed_ || rc != SQLITE_OK;
   return rc == SQLITE_OK ? 0 : (rc & 0xff) == SQLITE_FULL ? ENOSPC : kLostWrite;
 }
 

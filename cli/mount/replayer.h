@@ -1,5 +1,5 @@
 // Replayer: the transactions of one connection of the program, on one connection of the shim (vfs/shim/replay.h).
-// It opens that connection at the first snapshot. One thread at a time.
+// It takes that connection at the first snapshot. One thread at a time.
 #pragma once
 
 #include <sys/types.h>
@@ -18,6 +18,9 @@ namespace cli::mount {
 inline constexpr int kIoError = ENOLINK;
 // A write has failed, and with it a commit that the program may take for done.
 inline constexpr int kLostWrite = ECANCELED;
+inline constexpr char kNeedsUsualLocks[] =
+    "the mount cannot serve locking_mode=EXCLUSIVE, nolock=1, a VFS without SQLite's usual locks, or a SQLite before "
+    "3.10; use locking_mode=NORMAL and the default VFS";
 
 class Replayer {
  public:
@@ -29,7 +32,7 @@ class Replayer {
   };
 
   Replayer(MountedDatabase& database, MountedDatabase::Reads reads) : database_(database), reads_(reads) {}
-  ~Replayer() { end_read(); }
+  ~Replayer();
   Replayer(const Replayer&) = delete;
   Replayer& operator=(const Replayer&) = delete;
 
@@ -37,6 +40,11 @@ class Replayer {
   base::Result<bool> find_database();
   // The database must exist. The ends are idempotent.
   Lock begin_read();
+  // For a local connection: its next snapshots wait so long for that level.
+  void wish_for(const vfs::ReadLevel& level, base::Micros patience) {
+    replay_.wished_level = level;
+    replay_.patience = patience;
+  }
   void end_read();
   Lock begin_write(pid_t process);
   void end_write();
@@ -59,7 +67,8 @@ class Replayer {
 
  private:
   int lock_index(int slot, int flags);
-  int open();
+  int adopt(base::Connection db);
+  int lock_for_reading();
   // Spends the time of a failed attempt.
   Lock refuse(Lock outcome);
   [[nodiscard]] bool is_retry() const;
@@ -73,6 +82,7 @@ class Replayer {
   base::Connection db_;
   sqlite3_file* main_ = nullptr;
   sqlite3_file* wal_ = nullptr;
+  bool has_failed_ = false;  // at some call, so no later user gets the connection
   bool is_reading_ = false;
   bool is_writing_ = false;
   bool asked_to_write_ = false;  // on this snapshot

@@ -5,7 +5,6 @@
 #include <cstdlib>
 #include <filesystem>
 #include <string_view>
-#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/quoting.h"
@@ -19,7 +18,6 @@ namespace fs = std::filesystem;
 
 constexpr base::Micros kFirstPause = base::kSecond / 2;
 constexpr base::Micros kPauseMax = 60 * base::kSecond;
-constexpr base::Micros kReadLockMax = 10 * base::kSecond;
 constexpr std::size_t kPlainFilesMax = 100;  // a program may create a new file for every request
 
 bool is_quiet() {
@@ -36,20 +34,13 @@ bool is_within(fs::path path, const std::string& folder) {
 
 }  // namespace
 
-UseWatch::UseWatch(Folders& folders, const std::string& mount_point, std::string data_dir)
-    : folders_(folders), data_dir_(std::move(data_dir)) {
-  std::error_code missing;
-  mount_prefix_ = fs::weakly_canonical(mount_point, missing).string() + "/";
+UseWatch::UseWatch(const MountSettings& settings) : settings_(settings) {
   if (!is_quiet()) look_after(kFirstPause);
 }
 
 void UseWatch::look_after(base::Micros pause) {
   lane_->post_at(base::now() + pause, [this, pause] {
     warn_of_plain_files();
-    for (const MountedDatabase* const database : folders_.with_read_lock_since(base::now() - kReadLockMax))
-      database->tell(
-          "a connection with a rollback journal has kept its read lock for over 10 s, and sees no commit since then. "
-          "End its read, and use locking_mode=NORMAL");
     look_after(std::min(2 * pause, kPauseMax));
   });
 }
@@ -57,8 +48,8 @@ void UseWatch::look_after(base::Micros pause) {
 // It must not open a file of the node, because the close would end this process's locks on that file.
 bool UseWatch::is_plain_database(const std::string& path) const {
   std::error_code missing;
-  return !path.starts_with(mount_prefix_) && !fs::is_symlink(path, missing) && has_whole_pages(path) &&
-         !is_within(path, data_dir_) && !database_header(path).empty();
+  return !fs::is_symlink(path, missing) && has_whole_pages(path) && !is_within(path, settings_.data_dir) &&
+         !database_header(path).empty();
 }
 
 // As the preload library does at each open. Deno has files of its own in ~/.cache.

@@ -1,11 +1,16 @@
 // See wal_mode.h.
 #include "cli/mount/wal_mode.h"
 
+#include <algorithm>
+
+#include "vfs/wal_frame.h"
+
 namespace cli::mount {
 
 void WalMode::reset() {
   reader_ = 0;
-  checkpoints_ = looks_again_ = is_refusing_ = false;
+  checkpoints_ = looks_again_ = is_refusing_ = has_committed_ = false;
+  padding_.clear();
   show_unknown_state();
 }
 
@@ -52,6 +57,7 @@ int WalMode::lock_writer(const FileLock& lock) {
     return 0;
   }
   const Replayer::Lock outcome = looks_again_ ? Replayer::Lock::kBusy : replayer_.begin_write(lock.process);
+  if (outcome == Replayer::Lock::kStale && has_plain_busy_) return EAGAIN;
   // SQLite finds another header, unlocks, and returns SQLITE_BUSY_SNAPSHOT.
   if (outcome == Replayer::Lock::kStale) show_unknown_state();
   return outcome == Replayer::Lock::kBusy ? EAGAIN : 0;
@@ -59,12 +65,14 @@ int WalMode::lock_writer(const FileLock& lock) {
 
 void WalMode::unlock(const FileLock& lock) {
   if (lock.start == FileLock::kWrite) replayer_.end_write();
+  if (lock.start == FileLock::kWrite) has_committed_ = false;
   if (lock.start == FileLock::kCheckpoint) checkpoints_ = false;
   if (lock.start == reader_) reader_ = 0;
   if (reader_ != 0 || looks_again_ || replayer_.is_writing() || !replayer_.is_reading()) return;
   // SQLite keeps the header of its commit, and with it its page cache.
   if (const std::uint32_t frames = replayer_.snapshot().committed_frames; frames != 0 && shown_state_)
-    index_.set_checkpointed(frames);
+    index_.set_checkpointed(frames + static_cast<std::uint32_t>(padding_.size()));
+  padding_.clear();
   replayer_.end_read();
 }
 
@@ -81,10 +89,27 @@ int WalMode::lock(const FileLock& lock) {
   return 0;
 }
 
+std::int64_t WalMode::frame_size() const { return replayer_.snapshot().page_size + vfs::kFrameHeaderSize; }
+
+// A copy leads to the frame that it repeats.
+std::int64_t WalMode::without_padding(std::int64_t offset) const {
+  const std::int64_t frame = (offset - vfs::kWalHeaderSize) / frame_size() + 1;
+  return offset - (std::upper_bound(padding_.begin(), padding_.end(), frame) - padding_.begin()) * frame_size();
+}
+
+int WalMode::read(std::int64_t offset, base::MutableByteView out) {
+  return replayer_.read_wal(without_padding(offset), out);
+}
+
 int WalMode::write(std::int64_t offset, base::ByteView bytes) {
   const std::uint32_t before = replayer_.snapshot().committed_frames;
-  const int error = replayer_.write_wal(offset, bytes);
-  if (replayer_.snapshot().committed_frames != before) index_.note_commit();
+  const std::int64_t frame = (offset - vfs::kWalHeaderSize) / frame_size() + 1;
+  if (has_committed_ && frame == before + std::ssize(padding_) + 1) padding_.push_back(frame);
+  if (has_committed_ && !padding_.empty() && frame == padding_.back()) return 0;
+  const int error = replayer_.write_wal(without_padding(offset), bytes);
+  if (replayer_.snapshot().committed_frames == before) return error;
+  has_committed_ = true;
+  index_.note_commit();
   return error;
 }
 

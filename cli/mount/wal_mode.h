@@ -5,6 +5,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "cli/mount/file_lock.h"
 #include "cli/mount/replayer.h"
@@ -18,7 +19,10 @@ class WalMode {
 
   // For a new -shm.
   void reset();
+  // The program has asked for a rollback journal, and expects the plain SQLITE_BUSY of that mode.
+  void use_plain_busy() { has_plain_busy_ = true; }
   int lock(const FileLock& lock);
+  int read(std::int64_t offset, base::MutableByteView out);
   int write(std::int64_t offset, base::ByteView bytes);
   // A checkpoint has restarted the WAL.
   void note_truncation();
@@ -32,6 +36,8 @@ class WalMode {
   int lock_reader(const FileLock& lock);
   int lock_writer(const FileLock& lock);
   void unlock(const FileLock& lock);
+  [[nodiscard]] std::int64_t frame_size() const;
+  [[nodiscard]] std::int64_t without_padding(std::int64_t offset) const;
 
   Replayer& replayer_;
   SharedIndex& index_;
@@ -40,6 +46,10 @@ class WalMode {
   bool checkpoints_ = false;                  // SQLite has the lock CKPT
   bool looks_again_ = false;                  // SQLite finds a new header, so it unlocks and locks again
   bool is_refusing_ = false;                  // a read lock, with SQLITE_BUSY_RECOVERY
+  bool has_plain_busy_ = false;
+  bool has_committed_ = false;  // under this write lock
+  // With psow=0, SQLite fills the sector behind a commit with copies of its last frame, which the shim never gets. Their numbers, ascending.
+  std::vector<std::int64_t> padding_;
 };
 
 }  // namespace cli::mount

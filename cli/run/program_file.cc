@@ -59,7 +59,7 @@ bool has_translated_sqlite(std::string_view file, const Image& image, std::uintp
   };
   return (vfs_array == 0 || is_unix_vfs(&image, vfs_array) == 0) &&
          std::any_of(image.segments, image.segments + image.count, has_go_header) &&
-         !contains(file, "mattn/go-sqlite3") &&
+         !contains(file, "mattn/go-sqlite3._Cfunc_") &&  // without cgo, that module is a stub
          (contains(file, "modernc.org/sqlite") || contains(file, "ncruces/go-sqlite3"));
 }
 

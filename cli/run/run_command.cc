@@ -8,6 +8,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
+#include <utility>
 
 #include "base/os/posix_env.h"
 #include "base/text/c_locale.h"
@@ -121,6 +122,10 @@ class Launch {
                   .append(folder)
                   .append(
                       " before its first open. It exists now; an installer that creates it needs it removed first"));
+      if (const std::string folder = std::exchange(made_folder_, {}); mount_ && !folder.empty() && ended.code != 0 &&
+                                                                      was_started && !supervisor_.ending() &&
+                                                                      supervisor_.stop_signal() == 0)
+        say(what + " has failed. " + advice_on_folder(folder));
       if (ended.code == 0 || !parsed_.has("restart") || supervisor_.ending() || supervisor_.stop_signal() != 0)
         return ended;
       if (base::now() - began > kRestartPauseMax) pause = kRestartPauseMin;
@@ -356,7 +361,7 @@ class Launch {
             ". To wait for the file of another machine, give --no-create");
     supervisor_.guard_paths(*existing);
     // The mount needs a file to cover, and a template is copied before any open.
-    if (!supervisor_.ending() && (mount_ || parsed_.has("import"))) supervisor_.make_folders();
+    if (!supervisor_.ending() && (mount_ || parsed_.has("import"))) made_folder_ = supervisor_.make_folders();
     return !supervisor_.ending();
   }
 
@@ -370,6 +375,7 @@ class Launch {
   const Preloading& preloading_;
   const std::optional<MountSettings> mount_;  // nothing: the library is preloaded
   bool runs_init_ = false;
+  std::string made_folder_;  // in advance
   Supervisor supervisor_;
 };
 
@@ -378,7 +384,8 @@ base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const 
   for (const MappedPath& mapped : paths) {
     vfs::Mapping mapping{
         mapped.path, mapped.name, true, {{"consistency", parsed.get("consistency", "current")}}, mapped.pattern};
-    mapping.parameters["lost_write"] = parsed.get("lost-write", "exit");
+    // The library knows when a driver would miss a full disk.
+    mapping.parameters["lost_write"] = parsed.get("lost-write") == "error" ? "error" : "exit";
     if (parsed.has("no-create") && !mapped.is_pattern()) mapping.parameters["hql_no_create"] = "1";
     if (parsed.has("pipeline")) mapping.parameters["pipeline"] = parsed.get("pipeline");
     mappings.push_back(std::move(mapping));
@@ -391,8 +398,9 @@ base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const 
   if (parsed.has("pipeline") && !vfs::parse_pipeline_mode(parsed.get("pipeline")))
     return base::make_error(base::Code::kArgument,
                             "--pipeline \"" + parsed.get("pipeline") + "\": expected safe, full or off");
-  if (const std::string action = parsed.get("lost-write", "exit"); action != "exit" && action != "error")
-    return base::make_error(base::Code::kArgument, "--lost-write \"" + action + "\": expected exit or error");
+  if (const std::string action = parsed.get("lost-write", "exit");
+      action != "exit" && action != "strict" && action != "error")
+    return base::make_error(base::Code::kArgument, "--lost-write \"" + action + "\": expected exit, strict or error");
   return mappings;
 }
 
@@ -420,7 +428,8 @@ base::Status check_program_exists(const Parsed& parsed) {
 
 base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>& paths,
                             const std::vector<vfs::Mapping>& mappings) {
-  HQL_ASSIGN(mounts, chooses_mount(parsed, paths));
+  HQL_ASSIGN(way, choose_way(parsed, paths));
+  const bool mounts = way != Way::kPreloading;
   HQL_TRY(find_node_place(parsed));
   HQL_ASSIGN(config, load_config(parsed));
   std::error_code error;

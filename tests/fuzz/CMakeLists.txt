@@ -61,7 +61,7 @@ fuzz_target(net_stream SOURCES net_stream.cc DEPS net FLAGS -fno-access-control 
 target_link_options(fuzz_net_stream PRIVATE LINKER:--allow-multiple-definition)  # it includes local_server.cc, which hql_net has too
 fuzz_target(node_data_dir SOURCES node_data_dir.cc DEPS node simseams CANARY_RUNS 5000 LENGTH 256)
 # The target has its own MountedDatabase, because database.cc needs a running node.
-set(mount connection.cc journal_file.cc journal_mode.cc local_view.cc replayer.cc shared_index.cc wal_mode.cc)
+set(mount connection.cc file_copy.cc journal_file.cc journal_mode.cc local_view.cc replayer.cc shared_index.cc wal_mode.cc)
 list(TRANSFORM mount PREPEND ../../cli/mount/)
 hql_library(fuzz_mount SOURCES ${mount} DEPS vfs)
 fuzz_target(mount_connection SOURCES mount_connection.cc DEPS fuzz_mount shim_world FLAGS -fno-access-control CANARY_RUNS 2500 LENGTH 256)

@@ -43,8 +43,8 @@ base::Result<base::Connection> open_and_read(const std::string& uri, int flags) 
 
 }  // namespace
 
-MountedDatabase::MountedDatabase(MappedPath mapped, std::string data_dir, std::string parameters)
-    : mapped_(std::move(mapped)), data_dir_(std::move(data_dir)), parameters_(std::move(parameters)) {}
+MountedDatabase::MountedDatabase(MappedPath mapped, std::string data_dir, std::string parameters, vfs::ReadLevel level)
+    : mapped_(std::move(mapped)), data_dir_(std::move(data_dir)), parameters_(std::move(parameters)), level_(level) {}
 void MountedDatabase::tell(const std::string& text) const { base::tell_once(mapped_.name + ": " + text); }
 std::string MountedDatabase::uri(const std::string& parameters) const {
   return "file:" + mapped_.name + "?vfs=hiqlite" + parameters;
@@ -75,6 +75,7 @@ namespace {
 using cli::mount::Connection;
 using cli::mount::File;
 using cli::mount::FileLock;
+using Mode = Connection::Mode;
 using LockType = FileLock::Type;
 using pages::PageNo;
 using shim_test::PageArray;
@@ -170,21 +171,27 @@ State state_of(const Program& program) {
   // With these, a connection never waits for the other one.
   replayer.is_contended_ = false;
   replayer.credit_ = base::kSecond;
-  return {connection.is_locked_,           connection.in_wal_mode_, replayer.is_reading(),
-          connection.wal_.has_read_lock(), replayer.is_writing(),   replayer.snapshot().committed_frames};
+  return {connection.mode_ != Mode::kUnlocked,
+          connection.mode_ == Mode::kWal || connection.mode_ == Mode::kOpeningWal,
+          replayer.is_reading(),
+          connection.wal_.has_read_lock(),
+          replayer.is_writing(),
+          replayer.snapshot().committed_frames};
 }
 
 void open_connection(Program& program, cli::mount::MountedDatabase& database, cli::mount::LocalView& local) {
   if (program.connection != nullptr) program.connection->close();
   program = {};
-  program.connection =
-      std::make_unique<Connection>(database, local, [&program](std::size_t offset, base::ByteView bytes) {
+  program.connection = std::make_unique<Connection>(
+      database, local,
+      [&program](std::size_t offset, base::ByteView bytes) {
         FUZZ_REQUIRE(offset + bytes.size() <= kHeadSize);
         base::Bytes head = program.heads.empty() ? base::Bytes(kHeadSize) : program.heads.back();
         std::copy(bytes.begin(), bytes.end(), &head[offset]);
         if (offset == 0) program.shown = program.heads.size();
         program.heads.push_back(std::move(head));
-      });
+      },
+      [](cli::mount::Need) { return true; });
 }
 
 // As walIndexWriteHdr() after a commit.
@@ -245,7 +252,7 @@ class Scene {
       : gate_(world.gate()),
         input_(bytes),
         options_(input_.u8()),
-        database_({.name = kName}, world.data_dir(), ""),
+        database_({.name = kName}, world.data_dir(), "", {}),
         local_(database_) {
     if ((options_ & kExists) != 0) create_elsewhere();
     for (Program& program : programs_) open_connection(program, database_, local_);
@@ -333,14 +340,18 @@ class Scene {
 
   void check_new_connection() {
     if (!can_be_opened(log_)) return;
-    Connection connection(database_, local_, [](std::size_t, base::ByteView) {});
+    Connection connection(
+        database_, local_, [](std::size_t, base::ByteView) {}, [](cli::mount::Need) { return true; });
     FUZZ_REQUIRE(connection.lock(File::kDatabase, {LockType::kShared, FileLock::kSharedRange}) == 0);
+    FUZZ_REQUIRE(connection.open(File::kWal) == 0 && connection.open(File::kIndex) == 0);
     for (const LockType type : {LockType::kShared, LockType::kUnlock, LockType::kShared})
       FUZZ_REQUIRE(connection.lock(File::kIndex, {type, FileLock::kFirstReader}) == 0);
     base::Bytes all((log_.size() + 1) * page_size());
     FUZZ_REQUIRE(connection.read(File::kDatabase, 0, all) == 0);
     FUZZ_REQUIRE(all == shim_test::joined(log_));
-    FUZZ_REQUIRE(local_.size() == std::ssize(all));
+    cli::mount::FileCopy copy(database_, local_);
+    base::Bytes copied(all.size() + 1);
+    FUZZ_REQUIRE(copy.extent().size == std::ssize(all) && copy.read(0, copied) == 0 && copied == all);
   }
 
   // Keeps what the program knows up to date.
@@ -391,7 +402,9 @@ class Scene {
     const bool is_taken = state_of(programs_[0]).is_writing || state_of(programs_[1]).is_writing;
     if (is_taken && start == FileLock::kWrite && type != LockType::kUnlock && !state_of(*program_).has_read_lock)
       return EAGAIN;
-    return call([&](Connection& connection) { return connection.lock(file, {type, start, owner}); });
+    const auto work = [&](Connection& connection) { return connection.lock(file, {type, start, owner, 0, 2}); };
+    const bool downgrades = file == File::kDatabase && type == LockType::kShared && start == FileLock::kSharedRange;
+    return downgrades && program_->connection->extent(File::kJournal).size != 0 ? end_journal(work) : call(work);
   }
 
   void read(File file, std::int64_t offset, std::size_t length) {
@@ -417,35 +430,54 @@ class Scene {
     return error;
   }
 
-  void end_journal(const std::function<int(Connection&)>& work) {
+  int end_journal(const std::function<int(Connection&)>& work) {
     const Transaction& transaction = program_->transaction;
     const auto first = transaction.written.find(1);
     std::optional<Promise> promise;
     if (first != transaction.written.end() && base::load_be32(&first->second[kCounterAt]) != transaction.counter)
       promise = Promise{transaction.written, base::load_be32(&first->second[kPageCountAt])};
     // A program that has written a distant page may commit a database of that size.
-    if (promise && promise->count > kPagesMax && transaction.written.rbegin()->first >= promise->count - 1) return;
-    call(work, promise);
+    if (promise && promise->count > kPagesMax && transaction.written.rbegin()->first >= promise->count - 1)
+      return EAGAIN;
+    return call(work, promise);
+  }
+
+  // The last page of a new database is its commit.
+  std::optional<Promise> promise_without_journal(std::int64_t offset, const base::Bytes& bytes) const {
+    if (bytes.size() != page_size() || offset % page_size() != 0) return std::nullopt;
+    Promise promise{program_->transaction.written};
+    const auto page = static_cast<PageNo>(offset / page_size() + 1);
+    promise.written[page] = bytes;
+    if (!promise.written.contains(1) ||
+        base::load_be32(&promise.written[1][kCounterAt]) == program_->transaction.counter)
+      return std::nullopt;
+    promise.count = base::load_be32(&promise.written[1][kPageCountAt]);
+    return promise.count == page ? std::optional(promise) : std::nullopt;
   }
 
   void write(File file, std::int64_t offset, const base::Bytes& bytes) {
     const auto work = [&](Connection& connection) { return connection.write(file, offset, bytes); };
-    if (file == File::kJournal && offset == 0 && bytes.size() == kJournalHeaderSize) return end_journal(work);
+    if (file == File::kDatabase && offset > std::int64_t{kPagesMax} * page_size() &&
+        program_->connection->extent(File::kJournal).size == 0)
+      return;  // it might commit so many pages
+    if (file == File::kJournal && offset == 0 && bytes.size() == kJournalHeaderSize)
+      return static_cast<void>(end_journal(work));
     const State state = state_of(*program_);
     if (file == File::kWal && state.in_wal_mode) program_->transaction.is_disordered = state.is_writing;
-    if (call(work) == 0 && file == File::kDatabase && bytes.size() == page_size())
+    const bool is_bare = file == File::kDatabase && program_->connection->extent(File::kJournal).size == 0;
+    if (call(work, is_bare ? promise_without_journal(offset, bytes) : std::nullopt) == 0 && file == File::kDatabase &&
+        bytes.size() == page_size() && state_of(*program_).is_writing)
       program_->transaction.written[static_cast<PageNo>(offset / page_size() + 1)] = bytes;
   }
 
   void truncate(File file, std::int64_t size) {
     const auto work = [&](Connection& connection) { return connection.truncate(file, size); };
-    if (file == File::kJournal && size == 0) return end_journal(work);
+    if (file == File::kJournal && size == 0) return static_cast<void>(end_journal(work));
     if (call(work) == 0 && file == File::kDatabase && size == 0) program_->transaction.written.erase(1);
   }
 
-  void remove(File file) {
-    const auto work = [&](Connection& connection) { return connection.remove(file); };
-    file == File::kJournal ? end_journal(work) : static_cast<void>(call(work));
+  void open(File file) {
+    call([file](Connection& connection) { return connection.open(file); });
   }
 
   // --- steps ---
@@ -459,6 +491,8 @@ class Scene {
   // walTryBeginRead()
   void begin_read() {
     if (!state_of(*program_).is_locked) lock(File::kDatabase, LockType::kShared, FileLock::kSharedRange);
+    open(File::kWal);
+    open(File::kIndex);
     const std::size_t shown = program_->shown;
     if (lock(File::kIndex, LockType::kShared, FileLock::kFirstReader) != 0 || program_->shown == shown) return;
     lock(File::kIndex, LockType::kUnlock, FileLock::kFirstReader);
@@ -509,8 +543,8 @@ class Scene {
     if (!state_of(*program_).is_locked) lock(File::kDatabase, LockType::kShared, FileLock::kSharedRange);
     read(File::kDatabase, kCounterAt, kCountersSize);
     if (lock(File::kDatabase, LockType::kExclusive, FileLock::kReservedByte) != 0) return;
-    call([](Connection& connection) { return connection.create(File::kJournal); });
-    write(File::kJournal, 0, header);
+    if (choice != 1) open(File::kJournal);  // 1: journal_mode=OFF
+    if (choice != 1) write(File::kJournal, 0, header);
     lock(File::kDatabase, LockType::kExclusive, FileLock::kSharedRange);
   }
 
@@ -521,7 +555,7 @@ class Scene {
 
   void end_journal_as_chosen() {
     const int mode = input_.u8() % 3;
-    if (mode == 0) remove(File::kJournal);
+    if (mode == 0) lock(File::kDatabase, LockType::kShared, FileLock::kSharedRange);
     if (mode == 1) truncate(File::kJournal, 0);
     if (mode == 2) write(File::kJournal, 0, base::Bytes(kJournalHeaderSize));
   }
@@ -565,9 +599,9 @@ class Scene {
 
   void any_name() {
     const File file = any_file();
-    if (input_.u8() % 2 == 0) return remove(file);
-    call([file](Connection& connection) { return connection.create(file); });
-    FUZZ_REQUIRE(program_->connection->size(file).value_or(0) >= 0);
+    if (input_.u8() % 2 == 0) return program_->connection->end_need_of_wal();
+    open(file);
+    FUZZ_REQUIRE(program_->connection->extent(file).size >= 0);
   }
 
   void end_process() {
@@ -590,7 +624,7 @@ class Scene {
       case kEndRead:
         return static_cast<void>(lock(File::kIndex, LockType::kUnlock, FileLock::kFirstReader));
       case kLeaveWal:
-        return remove(File::kWal);
+        return static_cast<void>(lock(File::kDatabase, LockType::kExclusive, FileLock::kSharedRange));
       case kBeginJournal:
         return begin_journal();
       case kPage:
@@ -684,23 +718,16 @@ std::vector<Seed> seeds() {
       seed("valid-single-calls", kExists, {begin, grow, end, begin, single_calls, end, look}),
       seed("valid-creation", 0, {journal, {{kEndJournal, 0}, {kUnlockAll}}, begin, change, end, look}),
       seed("valid-creation-lost", 0, {{{kBeginRead}, {kCreateElsewhere}}, journal, {{kReopen}}, begin, grow, end}),
-      seed("valid-journal", kExists,
-           {{{kBeginRead}, {kEndRead}, {kLeaveWal}},
-            journal,
-            roll_back,
-            journal,
-            {{kEndJournal, 1}},
-            look,
-            journal,
-            {{kPage, 2, 0, 4}, {kEndJournal, 2}}}),
+      seed("valid-creation-without-journal", 0, {{{kBeginJournal, 1}, {kPage, 1, 2, 1}, {kPage, 2, 0, 8}}, look}),
+      seed("valid-journal", 0,
+           {journal, roll_back, journal, {{kEndJournal, 1}}, look, journal, {{kPage, 2, 0, 4}, {kEndJournal, 2}}}),
       seed("valid-wal-write-lock-first", kExists,
            {{{kBeginRead}, {kEndRead}, {kLockWriter}, {kBeginRead}}, grow, end, begin, {{kEndProcess, 0}}, look}),
       seed("valid-journal-after-wal", 0,
            {journal,
             {{kEndJournal, 0}, {kUnlockAll}},
-            {{second(kLeaveWal)}, {second(kBeginJournal), 0}, {second(kPage), 1, 3, 1}, {second(kEndJournal), 0}},
-            {{second(kReopen)}, {kBeginRead}, {kEndRead}, {second(kBeginRead)}, {second(kLockWriter)}},
-            {{second(kFrame), 2, 3, 0, 9}, {second(kUnlockWriter)}, {kLeaveWal}, {kReadPage, 2}}}),
+            {{kBeginRead}, {kEndRead}, {second(kBeginRead)}, {second(kLockWriter)}},
+            {{second(kFrame), 2, 3, 0, 9}, {second(kUnlockWriter)}, {kLeaveWal}, {kReadPage, 1}}}),
       seed("canary", kExists, {begin, grow, end, begin, {{kFrame, 1, 2, 0, 0}}}),
   };
 }

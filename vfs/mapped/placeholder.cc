@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <string_view>
+#include <tuple>
 
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
@@ -143,6 +144,22 @@ std::string damage_of_placeholder(const std::string& path) {
 bool is_mount_point(const std::string& path) {
   struct stat info {};
   return ::stat(path.c_str(), &info) == 0 && (info.st_mode & kMountPointBit) != 0;
+}
+
+base::Status reserve_in_place(int fd, const std::string& path, const std::string& database,
+                              const std::string& data_dir) {
+  struct stat info {};
+  if (::fstat(fd, &info) != 0 || info.st_size != 0)
+    return base::make_error(base::Code::kExists, path + " is another file");
+  const std::string text = placeholder_text(AtPath::kReserved, database, data_dir);
+  make_original(fd);
+  errno = ENOSPC;  // if the write is short
+  if (::fchmod(fd, (info.st_mode & 0777) | kMountPointBit) == 0 &&
+      ::pwrite(fd, text.data(), text.size(), 0) == static_cast<ssize_t>(text.size()))
+    return {};
+  base::Error error = cannot_put(path);
+  std::ignore = ::ftruncate(fd, 0);
+  return error;
 }
 
 // A launcher knows an excuse by the order of its events, so those of two processes must not mix.

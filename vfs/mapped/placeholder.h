@@ -38,6 +38,9 @@ std::string damage_of_placeholder(const std::string& path);
 // The mount sets this bit on a reservation that it covers. That reservation becomes a placeholder without a rename.
 inline constexpr mode_t kMountPointBit = S_ISVTX;
 bool is_mount_point(const std::string& path);
+// Makes such a reservation of an empty file, which keeps its inode and its locks. kExists: the file is not empty. kIo, kPermission.
+base::Status reserve_in_place(int fd, const std::string& path, const std::string& database,
+                              const std::string& data_dir);
 // Tells `hiqlite run` that the last read of the placeholder was harmless. It sets the mode that the placeholder already has, while that is open
 // for reading. inotify reports those events, and neither chmod nor touch makes them.
 void excuse_read(const std::string& path);

@@ -8,6 +8,22 @@
 #include "vfs/shim/shim_connection.h"
 
 namespace vfs {
+namespace {
+
+bool await_level(ShimConnection& connection, const ReadLevel& level, base::Micros patience) {
+  Gate& gate = connection.node->gate();
+  connection.activity.enter(Phase::kFreshens);
+  const base::Micros deadline = gate.now() + patience;
+  auto slot = std::make_shared<base::Future<bool>>();
+  gate.freshen(connection.name, level, deadline,
+               [slot](const base::Status& status) { slot->set(static_cast<bool>(status)); });
+  return slot
+      ->wait(
+          deadline, [&gate] { return gate.now(); }, [&connection] { return connection.node->stopped(); })
+      .value_or(false);
+}
+
+}  // namespace
 
 int refuse_read(ShimConnection& connection, const base::Error& why, base::Micros asked_at) {
   const int rc = connection.lock.refuse(why, asked_at);
@@ -54,16 +70,15 @@ int freshen(ShimConnection& connection) {
   return SQLITE_OK;
 }
 
+bool reaches_level(ShimConnection& connection, const ReadLevel& level, base::Micros patience) {
+  Gate& gate = connection.node->gate();
+  return level.is_local() || gate.fresh_for(level) > 0 || (patience > 0 && await_level(connection, level, patience));
+}
+
 void catch_up(ShimConnection& connection) {
   if (connection.is_executor() || connection.level == kCurrent || connection.level == kLinearizable) return;
   Gate& gate = connection.node->gate();
-  if (gate.fresh_for({}) > 0) return;
-  connection.activity.enter(Phase::kFreshens);
-  const base::Micros deadline = gate.now() + gate.commit_timeout();
-  auto slot = std::make_shared<base::Future<bool>>();
-  gate.freshen(connection.name, {}, deadline, [slot](const base::Status&) { slot->set(true); });
-  static_cast<void>(slot->wait(
-      deadline, [&gate] { return gate.now(); }, [&connection] { return connection.node->stopped(); }));
+  if (gate.fresh_for({}) <= 0) await_level(connection, {}, gate.commit_timeout());
 }
 
 }  // namespace vfs

@@ -18,6 +18,8 @@ int describe_snapshot(ShimConnection& connection) {
   replay.page_count = header.page_count + static_cast<pages::PageNo>(size / connection.page_size);
   std::memcpy(&replay.state, header.salt, sizeof replay.state);
   replay.committed_frames = connection.view.own_frames;
+  const WalIndexHeader& real = connection.pin.header();
+  replay.version = (std::uint64_t{real.frame_checksum[0]} << 32 | real.frame_checksum[1]) + real.change;
   return replay.page_count != 0 ? SQLITE_OK : SQLITE_IOERR_READ;  // a file of the node always has its first page (R25)
 }
 

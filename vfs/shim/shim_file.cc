@@ -234,6 +234,8 @@ int begin_read(ShimConnection& connection) {
   const NodeUse use(*connection.node);
   if (!use) return report(&connection, connection.usable().error());
   if (const int rc = freshen(connection); rc != SQLITE_OK) return rc;
+  if (Replay* const replay = connection.replay)
+    replay->has_wished_level = reaches_level(connection, replay->wished_level, replay->patience);
   if (auto followed = follow_moved_file(connection); !followed)
     return refuse_read(connection, followed.error(), base::now());
   // The first look opens the -shm by name. After a drop that may belong to the next database of this name.

@@ -28,6 +28,11 @@ for line in sys.stdin:
 """
 
 
+def with_own_device(mode):
+    """A shell command after which this mount namespace has a /dev/fuse with that mode. The folder `dev` must exist."""
+    return f"mount -t tmpfs dev dev; mknod -m {mode} dev/fuse c 10 229; mount --bind dev/fuse /dev/fuse"
+
+
 def start_python(machine, *options, db="app.db"):
     return machine.start(PYTHON, "-c", PYTHON_LOOP, db=db, options=[*MOUNT, *options])
 

@@ -3,17 +3,13 @@ import os
 import signal
 
 from harness import PATIENCE, host_environment, prepared, read_proc, scenes, wait_until
-from mount.mounted import MOUNT, machines, start_python
+from mount.mounted import MOUNT, machines, start_python, with_own_device
 from run.launching import AS_NOBODY, HIQLITE, NOBODY, PYTHON, Machine, ask, descendant, finish, image, is_running, without_waits
 from support.mount import need_mount
 
 SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), "programs", "sql_lines.c")
+LOW_PORT, CAP_MKNOD = 80, 27
 WRITE = "sqlite3 data/app.db 'CREATE TABLE IF NOT EXISTS t(x); INSERT INTO t VALUES (1); SELECT count(*) FROM t'"
-
-
-def with_own_device(mode):
-    """A shell command after which this mount namespace has a /dev/fuse with that mode. The folder `dev` must exist."""
-    return f"mount -t tmpfs dev dev; mknod -m {mode} dev/fuse c 10 229; mount --bind dev/fuse /dev/fuse"
 
 
 def options_work_with_a_static_program(workspace):
@@ -29,7 +25,7 @@ def options_work_with_a_static_program(workspace):
         assert ask(standby, "SELECT group_concat(x) FROM t") == "ok imported,init,first"
         assert machine.is_placeholder() and machine.sql("SELECT count(*) FROM t") == ["3"]
         assert "on the mount of a launcher already" in machine.run(HIQLITE, "run", "--db", "app.db", "--", "true", options=MOUNT, code=1).stderr
-        for option, remedy in ("--db users/*.db", "--db for each file"), ("--allow-reset", "leave out"), ("--pipeline full", "leave that"):
+        for option, remedy in ("--allow-reset", "leave out"), ("--pipeline full", "leave that"):
             said = machine.run("./static", options=option.split(), code=1).stderr
             assert "fully statically" in said and remedy in said, said
 
@@ -80,10 +76,10 @@ def other_files_and_kept_locks_are_reported(workspace):
                      "wal.execute('BEGIN'); one(wal, 'SELECT x FROM t')",
                      "idle.executescript('CREATE TEMP TABLE u AS SELECT zeroblob(9000000)')"):
             assert ask(quiet, line) == "ok", line
-        program = start_python(machine)
-        for line in ("a, b, db = connect('wal.db'), connect('journal.db'), connect()",
+        program = start_python(machine, db="new.db")
+        for line in ("a, b, db = connect('wal.db'), connect('journal.db'), connect('new.db')",
                      "a.executescript('PRAGMA journal_mode = WAL;CREATE TABLE t(x)'); b.execute('CREATE TABLE t(x)')",
-                     "db.executescript('PRAGMA journal_mode = DELETE;PRAGMA locking_mode = EXCLUSIVE;SELECT * FROM t')"):
+                     "db.executescript('PRAGMA locking_mode = EXCLUSIVE;SELECT * FROM sqlite_master')"):
             assert ask(program, line) == "ok", line
         wait_until(lambda: ask(quiet, "one(busy, 'SELECT x FROM t')") == "1" and kept in machine.log(), "the warning", 4 * PATIENCE)
         assert [machine.log().count(f"{machine.path(name)} {plain}") for name in ("wal.db", "journal.db")] == [1, 1]
@@ -123,6 +119,20 @@ def runs_without_root(workspace):
         assert os.statvfs(machine.folder).f_flag & os.ST_NOSUID or "lose its privileges" in run(AS_NOBODY, "./setuid", code=1).stderr
 
 
+def root_without_the_right_to_mount(workspace):
+    """It keeps its users and their files, and gains no capability."""
+    launcher = "setpriv", "--bounding-set", "-sys_admin,-mknod", "bin/hiqlite", "run", "-c", "{}", "--db", "data/app.db", "--mount"
+    listens = f"import socket, sqlite3; sqlite3.connect('plain.db').execute('VACUUM'); socket.socket().bind(('', {LOW_PORT}))"
+    with image(workspace) as machine:
+        machine.call("install", "-d", "-o", str(NOBODY), "data")
+        done = machine.call(*launcher, "--", "sh", "-ec", f"grep CapBnd /proc/self/status; exec {AS_NOBODY} {WRITE}")
+        _, bounds, count = done.stdout.split()
+        assert count == "1" and not int(bounds, 16) >> CAP_MKNOD & 1 and "add CAP_SYS_ADMIN" in done.stderr, done
+        check = "unshare", "-n", *launcher[:5], "--check", "--mount", "--", PYTHON, "-c", listens  # a network of its own
+        assert f"listens on port {LOW_PORT}; give the launcher CAP_SYS_ADMIN" in machine.call(*check, code=1).stderr
+        assert "Result: ready" in machine.call(*check[:2], *check[5:]).stderr
+
+
 def only_the_owner_of_the_folder_is_admitted(workspace):
     other = "setpriv --reuid=65533 --regid=65533 --clear-groups"
     with image(workspace) as machine:
@@ -159,6 +169,7 @@ def message_names_what_is_missing(workspace):
 
 SCENES = scenes(*prepared(need_mount, kills_leave_no_mount),
                 slow=prepared(need_mount, options_work_with_a_static_program, launcher_ends_as_its_program, runs_without_root,
+                              root_without_the_right_to_mount,
                               only_the_owner_of_the_folder_is_admitted, message_names_what_is_missing, wrong_path_is_reported,
                               other_files_and_kept_locks_are_reported),
                 memory=True)

@@ -3,8 +3,8 @@ import os
 import shutil
 
 from harness import PATIENCE, prepared, read_plain, scenes, wait_until
-from mount.mounted import MOUNT, machines, start_python
-from run.launching import Machine, ask, finish
+from mount.mounted import MOUNT, machines, start_python, with_own_device
+from run.launching import AS_NOBODY, NOBODY, PYTHON, Machine, ask, finish, image
 from support.mount import need_mount
 
 BUSY = "Device or resource busy"
@@ -15,6 +15,8 @@ def first_write_creates_the_database(workspace):
         for _ in range(2):
             program = start_python(machine)
             assert ask(program, "os.path.exists('app.db')") == "False"
+            assert ask(program, "os.access('app.db', os.F_OK), os.system('ls -l >listing; tar -cf all.tar app.db')") == "(False, 0)"
+            assert ask(program, "connect('file:app.db?mode=ro', uri=True)") == "SQLITE_CANTOPEN"
             assert ask(program, "connect('file:app.db?mode=rw', uri=True)") == "SQLITE_CANTOPEN"
             assert ask(program, "one(db := connect(), 'SELECT count(*) FROM sqlite_schema'), os.path.getsize('app.db')") == "(0, 0)"
             assert finish(program) == 0 and not os.path.exists(cluster.servers[0].file("app.db"))
@@ -50,9 +52,9 @@ def program_cannot_replace_its_path(workspace):
         program = start_python(machine, db="site/data/app.db")
         assert ask(program, "path = 'site/data/app.db'; connect(path).execute('CREATE TABLE t AS SELECT 7 AS x')") == "ok"
         for attempt in ("os.remove(path)", "os.rename(path, 'old.db')", "os.rename('site/other/app.db', path)", "os.rename('site/data', 'old')",
-                        "os.rename('site', 'old')"):
+                        "os.rename('site', 'old')", "os.remove(os.path.realpath(path))"):
             assert ask(program, attempt) == BUSY, attempt
-        for attempt in ("shutil.copyfile('site/other/app.db', path)", "os.truncate(path, 0)", "os.remove(os.path.realpath(path))",
+        for attempt in ("shutil.copyfile('site/other/app.db', path)", "os.truncate(path, 0)",
                         "os.write(os.open(path, os.O_WRONLY), bytes(4096))"):
             assert ask(program, attempt) == "Operation not permitted", attempt
         assert "hiqlite import --replace" in machine.log()
@@ -74,7 +76,7 @@ def path_is_replaced_from_outside(workspace):
         shutil.copy(machine.path("app.db"), machine.path("copy"))
         os.rename(machine.path("copy"), machine.path("app.db"))
         machine.wait_for_log("harmless after a deployment")
-        wait_until(lambda: ask(program, "os.path.islink('app.db')") == "True", "the mount to cover the copy")
+        wait_until(lambda: ask(program, "os.path.getsize('app.db')") == "8192", "the mount to cover the copy")
         assert ask(program, "one(connect(), 'SELECT x FROM t')") == "7"
 
         machine.call("sqlite3", "plain.db", "CREATE TABLE t(x)")
@@ -104,6 +106,91 @@ def file_copy_has_one_snapshot(workspace):
         assert ask(program, "one(b, 'SELECT x FROM t'), one(a, 'SELECT x FROM t')") == "(2, 1)"
 
 
+def copy_has_the_size_that_was_asked(workspace):
+    """A commit enlarges the database between stat() and the read. If the program has waited for that commit, the copy has it."""
+    grow = "db.execute('INSERT INTO t VALUES (zeroblob(50000))')"
+    child = "os.system('sqlite3 app.db \"INSERT INTO t VALUES (zeroblob(50000))\"')"
+    in_thread = f"pool.submit(lambda: {grow}).result()"
+    computes = "end = time.monotonic() + 0.5; any(time.monotonic() > end for _ in iter(int, 1))"
+    size, save = "size = os.path.getsize('app.db')", "open('copy.db', 'wb', 0).write"
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program = start_python(machine)
+        assert ask(program, "import concurrent.futures, fcntl; pool = concurrent.futures.ThreadPoolExecutor()") == "ok"
+        assert ask(program, "db = connect(check_same_thread=False)") == "ok"
+        for steps, missing in ((f"file = open('app.db', 'rb', 0); size = os.fstat(file.fileno()).st_size; {grow}; {save}(file.read(size))", 1),
+                               (f"{size}; {grow}; {save}(open('app.db', 'rb').read())", 0),
+                               (f"{size}; {child}; {save}(open('app.db', 'rb').read())", 0),
+                               (f"{size}; {computes}; {in_thread}; {save}(open('app.db', 'rb').read())", 0),
+                               (f"file = open('app.db', 'rb'); {grow}; fcntl.flock(file, fcntl.LOCK_SH); {save}(file.read(1 << 30))", 0),
+                               (f"file = open('app.db', 'rb', 0); head = file.read(100); {grow}; {save}(head + file.read(1 << 30))", 1)):
+            assert ask(program, steps) == "ok", steps
+            count = int(ask(program, "one(db, 'SELECT count(*) FROM t')")) - missing
+            assert machine.call("sqlite3", "copy.db", "PRAGMA integrity_check; SELECT count(*) FROM t").stdout.split() == ["ok", str(count)], steps
+        assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(size); file.close()") == "Stale file handle"
+        assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(512); file.close()") == "ok"
+
+
+def locks_exclude_other_launchers(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        program = start_python(machine)
+        assert ask(program, "import fcntl, signal, subprocess; file = open('app.db', 'r+b'); fcntl.flock(file, fcntl.LOCK_EX)") == "ok"
+        machine.run("flock", "-w", "0.1", "app.db", "true", options=MOUNT, code=1)
+        machine.call("flock", "-n", "app.db", "true", code=1)
+        waiter = machine.start("flock", "app.db", "echo", "turn", options=MOUNT)
+        assert ask(program, "fcntl.flock(file, fcntl.LOCK_UN)") == "ok" and waiter.stdout.readline() == "turn\n"
+        write = "subprocess.run(['sqlite3', 'app.db', 'INSERT INTO t VALUES (1)'], capture_output=True).returncode"
+        assert ask(program, "fcntl.lockf(file, fcntl.LOCK_EX); connect().execute('INSERT INTO t VALUES (1)')") == "ok"
+        assert ask(program, f"{write}, file.close(), {write}") == "(5, None, 0)"
+        assert finish(program) == 0
+
+
+def launchers_share_the_names_of_the_wal(workspace):
+    """Each open and close takes those names, in threads, in processes and in two launchers. No commit may go to a WAL on disk."""
+    churn = """
+import concurrent.futures, contextlib, os, sqlite3
+def work(number):
+    with contextlib.closing(sqlite3.connect("app.db", isolation_level=None, timeout=600)) as db:
+        db.execute(f"PRAGMA page_size = {512 << number % 8}")
+        db.execute("SELECT * FROM t" if number % 3 else "INSERT INTO t VALUES (1)").fetchall()
+        assert number % 5 or db.execute("PRAGMA journal_mode = DELETE").fetchall() == [("delete",)]
+child = os.fork()
+list(concurrent.futures.ThreadPoolExecutor(4).map(work, range(60)))
+assert child == 0 or os.wait()[1] == 0
+"""
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        machine.write("app.db-wal", "of a restore")
+        programs = [machine.start(PYTHON, "-c", churn, options=MOUNT) for _ in range(2)]
+        assert [finish(program) for program in programs] == [0, 0]
+        assert machine.sql("SELECT count(*) FROM t") == ["80"]
+        (kept,) = (name for name in os.listdir(machine.folder) if name.startswith("app.db-"))
+        assert machine.text(kept) == "of a restore" and kept in machine.log()
+        # SQLite's first calls, with a -wal that is not the mount's. A program that only locks so can copy the file.
+        program = start_python(machine)
+        lock = "import fcntl; fd = os.open('app.db', os.O_RDWR); fcntl.lockf(fd, fcntl.LOCK_SH, 510, 0x40000002); page = os.pread(fd, 4096, 0)"
+        assert ask(program, f"{lock}; os.pread(fd, 4096, 0)") == "Link has been severed"
+        assert ask(program, f"os.close(fd); {lock}; open('copy.db', 'wb', 0).write(page + os.pread(fd, 1 << 20, 4096))") == "ok"
+        assert machine.call("sqlite3", "copy.db", "SELECT count(*) FROM t").stdout == "80\n"
+        assert ask(program, f"os.close(fd); {lock}") == "ok" and ask(program, "one(connect(), 'SELECT count(*) FROM t')") == "80"
+
+
+def confined_programs_find_their_file(workspace):
+    count = ("import sqlite3; db = sqlite3.connect('{}'); db.executescript('INSERT INTO t VALUES (1)'); "
+             "print(*db.execute('SELECT count(*) FROM t').fetchone())")
+    with image(workspace) as machine:
+        def run(*words, user=""):
+            launcher = f'{with_own_device("666")}; exec {user} bin/hiqlite run -c {{}} --data-dir node --db data/app.db --mount -- "$@"'
+            return machine.call("unshare", "-m", "sh", "-ec", launcher, "sh", *words).stdout
+
+        machine.call("sh", "-ec", f"mkdir -m 755 dev data; install -d -o {NOBODY} node")
+        run("sqlite3", "data/app.db", "CREATE TABLE t(x)")
+        assert run(PYTHON, "-c", "import os, sqlite3; os.chroot('data'); " + count.format("/app.db")) == "1\n"
+        assert run("unshare", "-m", PYTHON, "-c", count.format("data/app.db")) == "2\n"
+        assert run(PYTHON, "-c", count.format("data/app.db"), user=AS_NOBODY) == "3\n", "that user cannot write to the folder"
+
+
 def unknown_database_is_not_empty(workspace):
     with machines(workspace, 3) as (cluster, (machine, other, _)):
         program = start_python(machine, "--attach")
@@ -120,5 +207,6 @@ def unknown_database_is_not_empty(workspace):
 
 SCENES = scenes(*prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path),
                 slow=prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot,
-                              unknown_database_is_not_empty),
+                              unknown_database_is_not_empty, copy_has_the_size_that_was_asked, locks_exclude_other_launchers,
+                              launchers_share_the_names_of_the_wal, confined_programs_find_their_file),
                 memory=True, threads=True)

@@ -1,10 +1,11 @@
 """What the mount refuses, how its failures reach the program, and the cases that only look like those."""
+import itertools
 import os
 import signal
 
-from harness import PATIENCE, prepared, scenes, wait_until
+from harness import PATIENCE, prepared, read_proc, scenes, wait_until
 from mount.mounted import machines, start_python
-from run.launching import PYTHON, ask, descendant, finish
+from run.launching import HIQLITE, PYTHON, Machine, ask, descendant, finish
 from support.mount import need_mount
 
 REPORTS = ("--lost-write", "error")
@@ -15,11 +16,11 @@ EVICT = """
 def evict():
     libc = ctypes.CDLL(None)
     for line in open("/proc/self/maps").read().splitlines():
-        if line.endswith("db-shm"):
+        if "rw-s" in line:
             begin, end = (int(each, 16) for each in line.split()[0].split("-"))
             assert libc.msync(ctypes.c_void_p(begin), end - begin, 4) == libc.madvise(ctypes.c_void_p(begin), end - begin, 4) == 0
     for fd in map(int, os.listdir("/proc/self/fd")):
-        if os.path.islink(f"/proc/self/fd/{fd}") and os.readlink(f"/proc/self/fd/{fd}").endswith("db-shm"):
+        if os.path.islink(f"/proc/self/fd/{fd}") and os.fstat(fd).st_size == 1 << 30:
             os.posix_fadvise(fd, 0, 0, os.POSIX_FADV_DONTNEED)
     return int(open("/proc/self/stat").read().split()[11])  # major faults
 """
@@ -33,33 +34,116 @@ def refusals_name_their_remedy(workspace):
         return f"db = connect('file:app.db?{parameter}', timeout=0, uri=True)"
 
     refused = {
-        pragmas("journal_mode = MEMORY"): "use WAL, DELETE",
-        pragmas("journal_mode = OFF"): "use WAL, DELETE",
         pragmas("locking_mode = EXCLUSIVE"): "locking_mode=NORMAL",
         pragmas("user_version", "locking_mode = EXCLUSIVE"): "locking_mode=NORMAL",
         pragmas("journal_mode = DELETE", "locking_mode = EXCLUSIVE", "user_version = 1"): "locking_mode=EXCLUSIVE",
-        pragmas("journal_mode = DELETE", "page_size = 512") + "; db.execute('VACUUM')": "page size",
+        pragmas("user_version", "locking_mode = EXCLUSIVE", "journal_mode = DELETE"): "locking_mode=NORMAL",
         uri("vfs=unix-excl"): "default VFS",
-        uri("vfs=unix-dotfile"): "default VFS",
-        uri("vfs=unix-none"): "",
-        uri("nolock=1"): "",
-        "path = os.path.realpath('app.db'); first = connect(path); db = connect(path)": "open the path as it is",
-        pragmas("journal_mode = DELETE") + "; db.executescript(\"ATTACH 'b.db' AS b;BEGIN;CREATE TABLE b.t(x);INSERT INTO t VALUES (0);COMMIT\")":
-            "one database in a transaction",
-        "db = connect('c.db'); db.executescript(\"ATTACH 'app.db' AS a;PRAGMA a.journal_mode = DELETE;BEGIN;CREATE TABLE u(x);"
-        "INSERT INTO t VALUES (0);COMMIT\")": "two transactions",
+        **{uri(parameter) + more: "usual locks" for parameter in ("vfs=unix-dotfile", "vfs=unix-none", "nolock=1")
+           for more in ("", "; db.execute('PRAGMA locking_mode = EXCLUSIVE')")},
+        "db = connect('c.db'); db.executescript(\"ATTACH 'new.db' AS a;BEGIN;CREATE TABLE u(x);CREATE TABLE a.u(x);COMMIT\")": "two transactions",
     }
     with machines(workspace, 1) as (_, (machine,)):
         machine.sql("CREATE TABLE t AS SELECT 7 AS x")
         for lines, remedy in refused.items():
             machine.write("log", "")
-            program = start_python(machine, *REPORTS)
+            program = start_python(machine, *REPORTS, "--db", "new.db")
             assert ask(program, f"{lines}; {INSERT}").startswith("SQLITE_"), lines
             assert finish(program) == 0 and remedy in machine.log(), (lines, machine.log())
-        program = start_python(machine)
-        assert ask(program, "path = os.path.realpath('app.db'); connect(path).close(); one(connect(path), 'SELECT x FROM t')") == "ok"
-        assert ask(program, f"{pragmas('journal_mode = OFF')}; {INSERT}") == "" and program.wait(PATIENCE) == LOST_WRITE_STATUS
         assert machine.sql("PRAGMA integrity_check; SELECT x FROM t") == ["ok", "7"]
+        assert machine.sql("SELECT count(*) FROM sqlite_master", db="new.db") == ["0"]
+
+
+def any_journal_mode_creates_a_database(workspace):
+    """Without a journal, only a first transaction that spills cannot be told from its commit."""
+    rows = "CREATE TABLE t AS SELECT zeroblob(3000) AS x FROM json_each('[1,2,3,4,5,6,7,8,9,10,11,12,13,14,15,16,17,18,19,20]')"
+    with machines(workspace, 1) as (_, (machine,)):
+        for mode, cache in itertools.product(("delete", "truncate", "persist", "memory", "off"), (1, 2000)):
+            name = f"{mode}{cache}.db"
+            program = start_python(machine, db=name)
+            assert ask(program, f"one(db := connect('{name}'), 'PRAGMA journal_mode = {mode}')") == mode
+            assert ask(program, f"db.execute('PRAGMA cache_size = {cache}')") == "ok"
+            if mode in ("memory", "off") and cache == 1:
+                assert ask(program, f'db.execute("{rows}")') == "" and program.wait(PATIENCE) == LOST_WRITE_STATUS
+                assert "create a table first" in machine.log() and machine.sql("SELECT count(*) FROM sqlite_master", db=name) == ["0"]
+            else:
+                assert ask(program, f'db.execute("{rows}"); {INSERT}') == "ok" and finish(program) == 0
+                assert machine.sql("PRAGMA integrity_check; SELECT count(*) FROM t", db=name) == ["ok", "21"]
+
+
+def no_reader_stays_stale(workspace):
+    """With a rollback journal and locking_mode=EXCLUSIVE, SQLite would read its cache for ever. The innocent creator keeps a cursor instead."""
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t AS SELECT 7 AS x")
+        program = start_python(machine)
+        for pragmas in (["journal_mode = DELETE", "locking_mode = EXCLUSIVE"], ["user_version", "locking_mode = EXCLUSIVE", "journal_mode = DELETE"]):
+            assert ask(program, f"db = connect(); [one(db, 'PRAGMA ' + each) for each in {pragmas}]") == "ok"
+            assert ask(program, "one(db, 'SELECT x FROM t')").startswith("SQLITE_IOERR")
+        innocent, creator = start_python(machine, db="a.db"), start_python(machine, db="b.db")
+        assert ask(innocent, "db = connect('a.db'); db.execute('PRAGMA journal_mode = PERSIST'); "
+                             "cursor = db.execute('SELECT count(*) FROM sqlite_master UNION ALL VALUES (1), (2)'); "
+                             "db.execute('CREATE TABLE t(x)')") == "ok"
+        assert ask(creator, "db = connect('b.db'); db.executescript('PRAGMA locking_mode = EXCLUSIVE;CREATE TABLE t(x)')") == "ok"
+        assert creator.wait(PATIENCE) == LOST_WRITE_STATUS and "b.db: the program keeps its lock" in machine.log()
+        assert ask(innocent, INSERT) == "ok" and finish(innocent) == 0
+        assert machine.sql("SELECT count(*) FROM t", db="a.db") == ["1"]
+
+
+def padded_commits_under_a_cursor(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        for size in 512, 4096, 65536:
+            program = start_python(machine, db=f"{size}.db")
+            assert ask(program, f"db = connect('file:{size}.db?psow=0', uri=True); db.executescript('PRAGMA page_size = {size};"
+                                "PRAGMA synchronous = FULL;CREATE TABLE t(x);INSERT INTO t VALUES (1), (2), (3);CREATE TABLE u(x)')") == "ok"
+            copy = "[(db.execute('INSERT INTO u VALUES (?)', row), db.execute('PRAGMA shrink_memory')) for row in db.execute('SELECT x FROM t')]"
+            assert ask(program, f"{copy}; {copy}") == "ok" and ask(program, "one(db, 'SELECT sum(x) FROM u')") == "12"
+            assert machine.sql("PRAGMA integrity_check; SELECT sum(x) FROM u", db=f"{size}.db") == ["ok", "12"]
+
+
+def killed_writer_ends_without_a_quorum(workspace):
+    """The innocent writer gets signals that it handles, and its commit returns with the quorum."""
+    with machines(workspace, 3) as (cluster, every):
+        machine = next(each for each in every if each.server is cluster.leader())
+        programs = [start_python(machine, db=name) for name in ("a.db", "b.db")]
+        for program, name in zip(programs, ("a.db", "b.db"), strict=True):
+            assert ask(program, f"import signal; signal.signal(signal.SIGUSR1, lambda *_: None); db = connect('{name}'); "
+                                f"db.execute('CREATE TABLE t(x)'); db.execute('BEGIN'); {INSERT}") == "ok"
+        others = [each.server for each in every if each is not machine]
+        for server in others:
+            server.kill()
+        victim, innocent = (descendant(program.pid, "python3") for program in programs)
+        for program, pid in zip(programs, (victim, innocent), strict=True):
+            program.stdin.write("db.commit()\n")
+            program.stdin.flush()
+            wait_until(lambda pid=pid: "request_wait_answer" in read_proc(f"/proc/{pid}/wchan"), "the commit to wait")
+            os.kill(pid, signal.SIGUSR1)
+        os.kill(victim, signal.SIGKILL)
+        assert programs[0].wait(PATIENCE) == 128 + signal.SIGKILL and "has failed" not in machine.log()
+        others[0].start()
+        assert programs[1].stdout.readline() == "ok\n" and machine.sql("SELECT count(*) FROM t", db="b.db") == ["1"]
+
+
+def full_disk_is_reported(workspace):
+    fills = """
+import os, sqlite3
+db = sqlite3.connect("app.db", isolation_level=None)
+db.execute("CREATE TABLE t(id INTEGER PRIMARY KEY, x)")
+with open("volume/ballast", "wb") as ballast:
+    os.posix_fallocate(ballast.fileno(), 0, os.statvfs("app.db").f_bavail * os.statvfs("app.db").f_frsize - 300_000)
+try:
+    while True:
+        db.execute("INSERT INTO t(x) VALUES (randomblob(900000))")
+except sqlite3.OperationalError as error:
+    print(error.sqlite_errorname)
+for _ in range(2):
+    db.execute("INSERT INTO t(x) VALUES (randomblob(900000)), (1), (2) RETURNING id").close()
+"""
+    volume = "unshare", "-rm", "sh", "-ec", 'rm -f app.db; mkdir -p volume; mount -t tmpfs -o size=70m,mode=700 none volume; exec "$@"', "sh"
+    with Machine(workspace) as machine:
+        for action, code, printed, count in ("exit", 0, "SQLITE_FULL\n", 3), ("strict", LOST_WRITE_STATUS, "", 1):
+            done = machine.call(*volume, HIQLITE, "run", "-c", "{}", "--data-dir", "volume/node", "--db", "app.db", "--mount", "--lost-write", action,
+                                "--", PYTHON, "-c", fills, code=code)
+            assert (done.stdout, done.stderr.count("app.db: the disk is full")) == (printed, count), done
 
 
 def former_holder_is_fenced(workspace):
@@ -98,7 +182,9 @@ def read_without_quorum_is_busy(workspace):
         for server in cluster.servers[1:]:
             server.kill()
         wait_until(lambda: ask(program, "one(wal, 'SELECT x FROM t')") == "SQLITE_BUSY_RECOVERY", "the end of the read lease")
-        assert ask(program, "one(journal, 'SELECT x FROM t')") == "SQLITE_BUSY"
+        assert ask(program, "one(journal, 'SELECT x FROM t')") == "SQLITE_BUSY_RECOVERY"
+        assert ask(program, "open('app.db', 'rb').read()") == "Link has been severed" and "cannot be read" in machine.log()
+        assert ask(program, "os.system('zip -q all.zip app.db >/dev/null 2>&1') != 0") == "True"
         assert ask(program, "one(new := connect(timeout=0.2), 'SELECT x FROM t')") == "SQLITE_BUSY_RECOVERY"
         assert ask(local, "one(db, 'SELECT x FROM t')") == "7"
         cluster.servers[1].start()
@@ -236,5 +322,7 @@ def computing_transaction_is_not_idle(workspace):
 SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                 slow=prepared(need_mount, refusals_name_their_remedy, former_holder_is_fenced, read_without_quorum_is_busy,
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
-                              reader_after_contention_holds_up_no_writer, earlier_contention_refuses_no_write, computing_transaction_is_not_idle),
+                              reader_after_contention_holds_up_no_writer, earlier_contention_refuses_no_write, computing_transaction_is_not_idle,
+                              any_journal_mode_creates_a_database, no_reader_stays_stale, padded_commits_under_a_cursor,
+                              killed_writer_ends_without_a_quorum, full_disk_is_reported),
                 soak=prepared(need_mount, writer_gets_its_turn), memory=True)

@@ -4,7 +4,7 @@ The SQL moves pages in every way that the mount must follow: spills, savepoints,
 HQL_SEED is the first seed, and HQL_SEEDS their number. Any eight seeds in a row have each page size. A failure prints the last calls.
 
 Three things are not compared:
-- The journal mode. Through the mount each connection has its own, which a plain file does not allow. So that file stays in WAL mode.
+- The journal mode. The mount accepts any, and stays in WAL mode. So the plain file stays in that mode too.
 - The frame counts of a checkpoint, because the node makes the checkpoints.
 - A copy of the plain file without its WAL, which lacks commits. A copy through the mount must equal a backup of the plain file.
 """

@@ -3,6 +3,7 @@ import contextlib
 import os
 import signal
 
+from applications.deployment import need
 from launching import HIQLITE, PYTHON, Machine, ask, finish
 from test_reach import STATIC, build, rows, with_sources
 
@@ -156,6 +157,22 @@ def static_programs(workspace):
         assert rows(machine) == 1
 
 
+def go_program_with_a_stub_of_the_c_driver(workspace):
+    """Without cgo, mattn/go-sqlite3 is a stub beside the real driver. Empty modules stand for both."""
+    need_mount()
+    drivers = "github.com/ncruces/go-sqlite3", "github.com/mattn/go-sqlite3"
+    main = 'func main() { text, _ := os.ReadFile("app.db"); os.Stdout.Write(text[:15]) }'
+    with with_database(workspace) as machine:
+        for at, driver in enumerate(drivers):
+            os.makedirs(machine.path(str(at)))
+            machine.write(f"{at}/go.mod", f"module {driver}\n")
+            machine.write(f"{at}/driver.go", 'package driver\nfunc init() { print("") }\n')
+        machine.write("go.mod", "module server\n" + "".join(f"require {name} v1.0.0\nreplace {name} => ./{at}\n" for at, name in enumerate(drivers)))
+        machine.write("main.go", 'package main\nimport "os"\n' + "".join(f'import _ "{name}"\n' for name in drivers) + main)
+        machine.call(need("go", "go"), "build", "-buildvcs=false", "-o", "server", ".", CGO_ENABLED="0", GOPROXY="off")
+        assert machine.run("./server", options=["--import"]).stdout == "SQLite format 3"
+
+
 def as_the_mount_would_serve_it(workspace):
     need_mount()
     program = [PYTHON, "-c", f"{HEADER}{READ}\n{WORKER}"]
@@ -165,17 +182,73 @@ def as_the_mount_would_serve_it(workspace):
             assert "file locks" in check(machine, [*options, "--mount"], "sqlite3", "file:app.db?nolock=1", "SELECT x FROM t", code=1)
         assert "no such function" in check(machine, ["--mount"], "sqlite3", "app.db", "SELECT hql_version()", code=1)
         assert machine.run(*program, options=["--mount", "--import"]).stdout == "7\n7\n"
+        assert "not ready" in check(machine, ["--mount"], "sh", "-c", "sqlite3 app.db 'SELECT x FROM t'; true", code=1)
     with with_sources(workspace, "encrypted") as machine:
         machine.write("cipher.c", CIPHER)
         assert "not a plain SQLite file" in check(machine, ["--mount"], build(machine, "program", "cipher.c", "-DCLEAR=0", "-lsqlite3"), code=1)
 
 
+def what_the_mount_refuses(workspace):
+    """Each program works on its plain files. What the check calls ready works on the mount."""
+    need_mount()
+    prelude = ("import mmap, os, shutil, socket, sqlite3\n"
+               "def sql(script, name='data/app.db'):\n"
+               "    db = sqlite3.connect('file:' + name, uri=True); db.executescript(script); return db\n")
+    read, write, exclusive = "sql('SELECT * FROM t')", "UPDATE t SET x = x + 1", "PRAGMA locking_mode = EXCLUSIVE"
+    single, folder = ["--db", "data/app.db"], ["--db", "data/*.db"]
+    refused = [
+        (single, f"sql('{exclusive};{write}').close()", "EXCLUSIVE"),
+        (single, f"db = sql('PRAGMA journal_mode = DELETE;{exclusive};SELECT * FROM t')", "EXCLUSIVE"),
+        (single, "db = sql('PRAGMA journal_mode = WAL;PRAGMA locking_mode = ' + 'EVISULCXE'[::-1] + ';DELETE FROM t')", "EXCLUSIVE"),
+        (single, "sql('SELECT * FROM t', 'data/app.db?vfs=unix-excl')", "unix-excl"),
+        (single, f"{read}.close(); sql('SELECT * FROM t', 'data/app.db?nolock=1')", "nolock=1"),
+        (single, f"{read}.close(); shutil.copy('template', 'data/app.db')", "as to an ordinary file"),
+        (single, f"{read}.close(); os.remove('data/app.db')", "deletes, renames"),
+        (single, f"{read}.close(); os.replace('template', 'data/app.db')", "deletes, renames"),
+        (single, f"{read}.close(); os.rename('data', 'old')", "renames the folder"),
+        (single, f"{read}.close(); mmap.mmap(os.open('data/app.db', os.O_RDWR), 0)", "shared memory"),
+        (["--db", "data/new.db"], "sql('ATTACH \"template\" AS o;BEGIN;CREATE TABLE t(x);DELETE FROM o.t;COMMIT', 'data/new.db')",
+         "two transactions"),
+        (single, "sql('PRAGMA page_size = 512;VACUUM')", "page size"),
+        (["--db", "site/app.db"], "os.system('mkdir site') == 0 or exit(1)", "If an installer wants to create it"),
+        (folder, f"{read}; shutil.copy('data/app.db', 'data/copy.db')", "Give --import"),
+        (folder, f"{read}; os.mkfifo('data/pipe')", "creates the pipe"),
+        (folder, f"{read}; os.system('tar --one-file-system -cf /dev/null .')", "would leave it out"),
+        (["--db", "data/new.db"], "shutil.copy('template', 'data/new.db'); sql('SELECT * FROM t', 'data/new.db')", "adopt it with --import"),
+        (["--db", "data/new.db"], "open('data/new.db', 'x'); sql('VACUUM', 'data/new.db')", "O_EXCL"),
+        (["--db", "data/new.db"], "sql('PRAGMA journal_mode = OFF;CREATE TABLE t AS SELECT randomblob(5000000)', 'data/new.db')", "page cache"),
+        (folder, f"{read}; open('note', 'w').close(); os.rename('note', 'data/note')", "two file systems"),
+        (folder, f"{read}; socket.socket(socket.AF_UNIX).bind('data/socket')", "creates the socket"),
+    ]
+    served = [
+        (single, f"sql('ATTACH \"template\" AS o;BEGIN;{write};DELETE FROM o.t;COMMIT'); os.system('tar --one-file-system -cf /dev/null .')"),
+        (["--db", "site/app.db"], "os.makedirs('site', exist_ok=True); sql('VACUUM', 'site/app.db')"),
+        (folder, f"{read}; os.system('tar -cf all.tar data; tar -xf all.tar -O >/dev/null; mv all.tar data')"),
+        (single, f"a, b = sql('PRAGMA journal_mode = WAL;{write}'), sql('{write};PRAGMA wal_checkpoint'); a.close(); b.close()"),
+        (single, f"db = sql('PRAGMA journal_mode = MEMORY;PRAGMA mmap_size = 99999;{write};VACUUM;BEGIN;SELECT * FROM t')"),
+        (single, f"db = sql('BEGIN EXCLUSIVE;{write};COMMIT;PRAGMA locking_mode = NORMAL'); "
+                 "shutil.copytree('data', 'copy'); os.remove('copy/app.db')"),
+        (single, f"{read}; os.rename('template', 'data/other'); socket.socket(socket.AF_UNIX).bind('data/socket')"),
+        (folder, "open('data/new.db', 'x'); sql('CREATE TABLE t(x)', 'data/new.db'); open('data/a', 'w'); os.rename('data/a', 'data/b')"),
+    ]
+    for at, (options, program, *objection) in enumerate(refused + served):
+        with Machine(workspace, f"machine{at}") as machine:
+            prepare = "sh", "-ec", "rm -rf copy data; mkdir data; cp seed template; cp seed data/app.db"
+            machine.call("sqlite3", "seed", "CREATE TABLE t AS SELECT 7 AS x")
+            machine.call(*prepare)
+            said = check(machine, [*options, "--mount"], PYTHON, "-c", prelude + program, code=len(objection))
+            assert (objection or ["ready, through the mount"])[0] in said.partition("Result: ")[2] and "Traceback" not in said, (program, said)
+            if not objection:
+                machine.call(*prepare)
+                machine.hiqlite("run", *options, "--mount", "--import", "--", PYTHON, "-c", prelude + program)
+
+
 def obstacles_of_the_mount(workspace):
     with with_database(workspace) as machine:
-        for options, obstacle in (["--db", "*.db=app"], "pattern"), (["--db", "app.db", "--allow-reset"], "--allow-reset"):
-            assert obstacle in check(machine, [*options, "--mount"], "touch", "started", code=1)
-            said = check(machine, options, PYTHON, "-c", HEADER + READ, code=1)
-            assert obstacle in said.partition(MOUNT_ADVICE)[2] and "add --mount" not in said, said
+        options = ["--db", "app.db", "--allow-reset"]
+        assert "--allow-reset" in check(machine, [*options, "--mount"], "touch", "started", code=1)
+        said = check(machine, options, PYTHON, "-c", HEADER + READ, code=1)
+        assert "--allow-reset" in said.partition(MOUNT_ADVICE)[2] and "add --mount" not in said, said
         assert not os.path.exists(machine.path("started"))
 
 
@@ -189,4 +262,5 @@ def machine_without_the_device(workspace):
 
 
 SCENES = scenes(encrypted_files, unrelated_process, program_runs_as_usual, without_tracing, obstacles_of_the_mount, machine_without_the_device,
-                slow=(readers_of_the_file, children_with_their_own_environment, harmless_uses, static_programs, as_the_mount_would_serve_it))
+                slow=(readers_of_the_file, children_with_their_own_environment, harmless_uses, static_programs, as_the_mount_would_serve_it,
+                      what_the_mount_refuses), outside=(go_program_with_a_stub_of_the_c_driver,))

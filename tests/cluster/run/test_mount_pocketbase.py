@@ -138,10 +138,10 @@ def backup_and_restore(workspace):
         app.write(first, "Monday")
         app.ask(first, "/api/backups", {"name": "monday.zip"}, expected=204)
         with zipfile.ZipFile(Path(first.folder, "pb_data", "backups", "monday.zip")) as backup:
-            assert stat.S_ISLNK(backup.getinfo("data.db").external_attr >> 16), "the page says that it is marked as a link"
+            assert stat.S_ISREG(backup.getinfo("data.db").external_attr >> 16)
 
         assert "data.db: device or resource busy" in restore_error(app, first, "plain.zip")
-        assert "data.db file is missing" in restore_error(app, first, "monday.zip")
+        assert "data.db: device or resource busy" in restore_error(app, first, "monday.zip")
         app.write(first, "Tuesday")
         assert [notes_of(copy) for copy in recipe.copies] == [["Plain", "Monday", "Tuesday"]] * 3
 

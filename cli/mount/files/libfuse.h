@@ -13,7 +13,11 @@ struct Libfuse {
   decltype(&fuse_session_receive_buf) receive;
   decltype(&fuse_session_process_buf) process;
   decltype(&fuse_lowlevel_notify_store) notify_store;
-  decltype(&fuse_req_userdata) userdata;
+  decltype(&fuse_lowlevel_notify_inval_inode) notify_stale;
+  decltype(&fuse_req_interrupted) interrupted;
+  decltype(&fuse_add_direntry) add_entry;
+  decltype(&fuse_reply_none) reply_none;
+  decltype(&fuse_reply_statfs) reply_statfs;
   decltype(&fuse_req_ctx) context;
   decltype(&fuse_reply_err) reply_err;
   decltype(&fuse_reply_entry) reply_entry;

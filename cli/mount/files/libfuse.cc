@@ -1,12 +1,12 @@
 // See libfuse.h.
-#include "cli/mount/libfuse.h"
+#include "cli/mount/files/libfuse.h"
 
 #include <dlfcn.h>
 
 #include <optional>
 #include <type_traits>
 
-#include "cli/mount/file_system.h"
+#include "cli/mount/files/file_system.h"
 
 namespace cli::mount {
 namespace {
@@ -25,7 +25,11 @@ std::optional<Libfuse> load_libfuse() {
   find(fuse.receive, "fuse_session_receive_buf");
   find(fuse.process, "fuse_session_process_buf");
   find(fuse.notify_store, "fuse_lowlevel_notify_store");
-  find(fuse.userdata, "fuse_req_userdata");
+  find(fuse.notify_stale, "fuse_lowlevel_notify_inval_inode");
+  find(fuse.interrupted, "fuse_req_interrupted");
+  find(fuse.add_entry, "fuse_add_direntry");
+  find(fuse.reply_none, "fuse_reply_none");
+  find(fuse.reply_statfs, "fuse_reply_statfs");
   find(fuse.context, "fuse_req_ctx");
   find(fuse.reply_err, "fuse_reply_err");
   find(fuse.reply_entry, "fuse_reply_entry");

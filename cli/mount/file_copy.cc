@@ -1,0 +1,122 @@
+// See file_copy.h.
+#include "cli/mount/file_copy.h"
+
+#include <algorithm>
+#include <cstring>
+#include <string_view>
+#include <utility>
+
+#include "base/os/posix_env.h"
+
+namespace cli::mount {
+namespace {
+
+using Patience = LocalView::Patience;
+
+constexpr base::Micros kUnreadMax = 30 * base::kSecond;
+constexpr base::Micros kUnreadBySqliteMax = 2 * base::kSecond;  // an idle connection of a pool
+constexpr std::size_t kHeaderSize = 100;
+constexpr std::size_t kVersionsAt = 18;  // two bytes. 1: rollback journal, 2: WAL
+// Enough for SQLite to open its WAL, and never a valid page.
+constexpr std::string_view kWalHeader{"SQLite format 3\0\x10\0\2\2", 20};
+
+}  // namespace
+
+void FileCopy::follow_stat(std::int64_t size, LocalView::SharedSnapshot snapshot) {
+  const base::MutexLock lock(mutex_);
+  told_size_ = size;
+  is_of_stat_ = snapshot != nullptr;
+  snapshot_ = std::move(snapshot);
+  expires_at_ = base::now() + kUnreadMax;
+}
+
+// Python calls fstat() within open(), and its tarfile then relies on the size from before.
+Extent FileCopy::extent() {
+  const base::MutexLock lock(mutex_);
+  if (is_chosen_) return Extent::of(snapshot_);
+  LocalView::SharedSnapshot now = local_.take(Patience::kBrief);
+  if (!std::exchange(is_of_stat_, false) || (now != nullptr && now->size == snapshot_->size))
+    snapshot_ = std::move(now);
+  expires_at_ = base::now() + kUnreadMax;
+  if (told_size_ == 0 && snapshot_ != nullptr) told_size_ = snapshot_->size;
+  return Extent::of(snapshot_);
+}
+
+// The newest snapshot, unless the reader knows another size, or has the first bytes of another version.
+int FileCopy::choose(std::int64_t offset, Patience patience) {
+  LocalView::SharedSnapshot now = local_.take(patience);
+  const bool continues = offset != 0 && begun_version_ != 0;
+  const bool is_kept = snapshot_ != nullptr && snapshot_->is_fresh;
+  if (!is_kept || (!continues && now != nullptr && now->is_fresh && now->size == snapshot_->size))
+    snapshot_ = std::move(now);
+  is_of_stat_ = false;
+  return snapshot_ != nullptr && (!continues || snapshot_->version == begun_version_) ? 0 : kIoError;
+}
+
+int FileCopy::read(std::int64_t offset, base::Bytes& out) {
+  const base::MutexLock lock(mutex_);
+  // SQLite reads the header again under its first lock. So zeros do no harm, while an error would fail an open that can succeed later.
+  if (!is_chosen_ && offset == 0 && out.size() == kHeaderSize) {
+    may_be_sqlite_ = true;
+    expires_at_ = base::now() + kUnreadBySqliteMax;
+    const bool has_header = choose(0, Patience::kBrief) == 0 && snapshot_->read(0, out) == 0;
+    begun_version_ = has_header ? snapshot_->version : 1;
+    read_until_ = std::ssize(out);
+    return 0;
+  }
+  if (may_be_sqlite_ && is_read_of_counters(offset, out)) return database_.tell(kNeedsUsualLocks), kIoError;
+  if (!is_chosen_ && (choose(offset, Patience::kLong) != 0 || !snapshot_->is_fresh)) {
+    database_.tell(kIsNotFresh);
+    return kIoError;
+  }
+  is_chosen_ = true;
+  if (const int error = snapshot_->read(offset, out); error != 0) return error;
+  if (offset <= read_until_) read_until_ = std::max(read_until_, offset + std::ssize(out));
+  // A SQLite without locks would open a WAL on disk, and commit to it.
+  if (may_be_sqlite_ && offset == 0 && out.size() > kHeaderSize) out[kVersionsAt] = out[kVersionsAt + 1] = std::byte{1};
+  return 0;
+}
+
+// SQLite reads the page again behind the open. If that has not reached the mount, SQLite would commit to a WAL on disk.
+int FileCopy::read_first_page(base::Bytes& out) {
+  const base::MutexLock lock(mutex_);
+  if (begun_version_ != 0) {
+    database_.tell(
+        "SQLite has opened a -wal that is not the mount's; let nobody delete that file, and open the database again");
+    return kIoError;
+  }
+  if (snapshot_ == nullptr) snapshot_ = local_.take(Patience::kBrief);
+  const std::size_t length = out.size();  // SQLite may expect a larger page than the file
+  const bool has_page = snapshot_ != nullptr && snapshot_->read(0, out) == 0 && !out.empty();
+  begun_version_ = has_page ? snapshot_->version : 1;
+  out.resize(length);
+  if (!has_page) std::memcpy(out.data(), kWalHeader.data(), kWalHeader.size());
+  return 0;
+}
+
+void FileCopy::restart() {
+  const base::MutexLock lock(mutex_);
+  snapshot_.reset();
+  is_chosen_ = is_of_stat_ = may_be_sqlite_ = false;
+  begun_version_ = 0;
+  told_size_ = read_until_ = 0;
+}
+
+int FileCopy::check_complete() {
+  const base::MutexLock lock(mutex_);
+  if (!is_chosen_ || told_size_ == 0 || read_until_ < told_size_ || read_until_ >= snapshot_->size) return 0;
+  database_.tell(
+      "the program has read only as many bytes as the file had before a commit, so its copy is malformed; it must "
+      "read to the end, or ask for the size of the open file");
+  return ESTALE;
+}
+
+// A read may wait for the cluster.
+void FileCopy::tick() {
+  if (!mutex_.try_lock()) return;
+  if (!is_chosen_ && base::now() >= expires_at_) snapshot_.reset();
+  is_of_stat_ = is_of_stat_ && snapshot_ != nullptr;
+  mutex_.unlock();
+}
+
+}  // namespace cli::mount

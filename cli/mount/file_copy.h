@@ -1,0 +1,63 @@
+// FileCopy: what one open file shows to a reader that runs no transaction, such as `cp` (docs/internals/mount.md, "Copies").
+// Its first read chooses one snapshot for all reads. That snapshot has the size that stat() has last told the reader.
+// Any thread; methods return 0 or an errno.
+#pragma once
+
+#include <cstdint>
+
+#include "base/mutex.h"
+#include "cli/mount/local_view.h"
+
+namespace cli::mount {
+
+// What stat() shows.
+struct Extent {
+  std::int64_t size = 0;
+  base::Micros changed_at = 0;
+
+  // A database that is not known has a page, so it never looks empty.
+  static Extent of(const LocalView::SharedSnapshot& snapshot) {
+    return snapshot != nullptr ? Extent{snapshot->size, snapshot->changed_at} : Extent{4096, 0};
+  }
+};
+
+// As SQLite does at the start of a transaction without a WAL.
+inline bool is_read_of_counters(std::int64_t offset, const base::Bytes& out) {
+  return offset == 24 && out.size() == 16;
+}
+
+class FileCopy {
+ public:
+  FileCopy(MountedDatabase& database, LocalView& local) : database_(database), local_(local) {}
+
+  // The opener has just asked for the size of the path. `snapshot`: null if it must not be read any more.
+  void follow_stat(std::int64_t size, LocalView::SharedSnapshot snapshot);
+  Extent extent();
+  // `out` is zeros, and gets shorter at the end of the file.
+  int read(std::int64_t offset, base::Bytes& out);
+  // Page 1 for a SQLite that has locked the file, and opens its WAL next. It needs no quorum.
+  int read_first_page(base::Bytes& out);
+  // The reader has taken a lock, so what follows must be fresh.
+  void restart();
+  // At a close(). It fails if the reader has stopped at a size that the database had outgrown.
+  int check_complete();
+  // Frees a snapshot that was never read, because that keeps the node's WAL from restarting.
+  void tick();
+
+ private:
+  int choose(std::int64_t offset, LocalView::Patience patience) REQUIRES(mutex_);
+
+  MountedDatabase& database_;
+  LocalView& local_;
+  base::Mutex mutex_;
+  LocalView::SharedSnapshot snapshot_ GUARDED_BY(mutex_);
+  base::Micros expires_at_ GUARDED_BY(mutex_) = 0;
+  bool is_chosen_ GUARDED_BY(mutex_) = false;
+  bool is_of_stat_ GUARDED_BY(mutex_) = false;          // and no fstat() has shown it yet
+  bool may_be_sqlite_ GUARDED_BY(mutex_) = false;       // it has read the header as sqlite3_open() does
+  std::uint64_t begun_version_ GUARDED_BY(mutex_) = 0;  // of the first bytes, while no snapshot is chosen
+  std::int64_t told_size_ GUARDED_BY(mutex_) = 0;       // the least so far; 0: none
+  std::int64_t read_until_ GUARDED_BY(mutex_) = 0;      // without a gap
+};
+
+}  // namespace cli::mount

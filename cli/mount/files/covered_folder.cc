@@ -1,0 +1,303 @@
+// See covered_folder.h.
+#include "cli/mount/files/covered_folder.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+#include <set>
+#include <vector>
+
+#include "base/file_names.h"
+#include "base/log.h"
+#include "base/os/posix_env.h"
+#include "cli/mount/files/database_handle.h"
+#include "cli/mount/files/member_node.h"
+#include "cli/run/database_header.h"
+#include "vfs/mapped/placeholder.h"
+
+namespace cli::mount {
+namespace {
+
+using vfs::AtPath;
+
+constexpr int kDeviceShift = 49;  // in the inode number of a file on another device
+constexpr std::size_t kTidySizeMin = 1024;
+
+bool has_text(AtPath found) { return found == AtPath::kPlaceholder || found == AtPath::kReserved; }
+
+bool is_known_present(MountedDatabase& database) {
+  const auto exists = database.exists(base::now());
+  return exists && *exists;
+}
+
+// The kernel has applied the program's umask, and this process must not apply its own. As the requester.
+int restore_mode(const Descriptor& file, mode_t mode) {
+  struct stat info {};
+  if (::fstat(file.get(), &info) != 0 || (info.st_mode & 0777) == (mode & 0777)) return 0;
+  return ::chmod(path_of(file).c_str(), (info.st_mode & 07000) | (mode & 0777));
+}
+
+}  // namespace
+
+class CoveredFolders::FolderPlace final : public Place {
+ public:
+  FolderPlace(const std::string& path, std::shared_ptr<DatabaseFile> file) : Place(path), file_(std::move(file)) {}
+
+  std::unique_ptr<Claim> claim(Need need, const NodesOfFiles& nodes, pid_t) override {
+    if (need == Need::kOpenWal && !take_turn(base::now() + kTurnPatience)) return nullptr;
+    NodesOfFiles shown;
+    for (const File file : {File::kWal, File::kIndex, File::kJournal})
+      if (file == File::kJournal ? need == Need::kOpenJournal || need == Need::kDeleteJournal : need == Need::kOpenWal)
+        shown[static_cast<std::size_t>(file)] = nodes[static_cast<std::size_t>(file)];
+    for (std::size_t file = 0; file < shown.size(); ++file)
+      if (shown[file] != nullptr) move_aside(file_->database, AT_FDCWD, path() + kSuffixes[file]);
+    return std::make_unique<Names>(*this, shown);
+  }
+
+  SharedNode shown(std::size_t file) {
+    const base::MutexLock lock(mutex_);
+    return shown_[file];
+  }
+
+ private:
+  class Names final : public Claim {
+   public:
+    Names(FolderPlace& place, NodesOfFiles nodes) : place_(place), nodes_(std::move(nodes)) {
+      const base::MutexLock lock(place_.mutex_);
+      for (std::size_t file = 0; file < nodes_.size(); ++file)
+        if (nodes_[file] != nullptr) place_.shown_[file] = nodes_[file];
+    }
+    Names(const Names&) = delete;
+    Names& operator=(const Names&) = delete;
+
+    ~Names() override {
+      const base::MutexLock lock(place_.mutex_);
+      for (std::size_t file = 0; file < nodes_.size(); ++file)
+        if (place_.shown_[file] == nodes_[file]) place_.shown_[file] = nullptr;
+      if (nodes_[static_cast<std::size_t>(File::kWal)] != nullptr) place_.end_turn();
+    }
+
+   private:
+    FolderPlace& place_;
+    const NodesOfFiles nodes_;
+  };
+
+  const std::shared_ptr<DatabaseFile> file_;
+  base::Mutex mutex_;
+  NodesOfFiles shown_ GUARDED_BY(mutex_);
+};
+
+class CoveredFolders::FolderNode final : public PlainNode {
+ public:
+  FolderNode(CoveredFolders& all, Descriptor file, ino_t number) : PlainNode(std::move(file), number), all_(all) {}
+
+  int stat(const Requester& requester, struct stat& info) override {
+    if (is_root && skips_other_device(requester.thread, S_IFDIR))
+      base::tell_once("hiqlite: " + path() + ": " + kOtherDeviceAdvice);
+    return PlainNode::stat(requester, info);
+  }
+
+  int look_up(const Requester& requester, const std::string& name, SharedNode& node) override {
+    Descriptor found;
+    const int error = open_child(requester, name, O_PATH, 0, found);
+    if (error != 0 && error != ENOENT) return error;
+    const std::string place = place_of(name);
+    if (node = all_.side_file_at(place); node != nullptr) return 0;
+    const std::shared_ptr<PlainNode> plain = error == 0 ? all_.node_for(std::move(found)) : nullptr;
+    if (error == 0 && plain == nullptr) return errno;
+    node = choose(place, plain);
+    return node != nullptr ? 0 : ENOENT;
+  }
+
+  int create(const Requester& requester, const std::string& name, int flags, mode_t mode, SharedNode& node,
+             SharedHandle& handle) override {
+    const std::shared_ptr<DatabaseFile> file = file_of(place_of(name));
+    if (file != nullptr && !file->database.mapped().is_member) {
+      if (!file->admits(requester.user, *all_.place_at(place_of(name), file))) return EACCES;
+      file->is_touched = true;
+    } else {
+      Descriptor made;
+      const int kept = flags & (O_ACCMODE | O_APPEND);
+      const int error = open_child(requester, name, kept | O_CREAT | O_EXCL, mode, made);
+      if (error != 0 && (error != EEXIST || (flags & O_EXCL) != 0)) return error;
+      // SQLite never opens a file in these ways.
+      if (error == 0 && (file == nullptr || kept != O_RDWR || (flags & (O_EXCL | O_TRUNC)) != 0)) {
+        const auto plain = all_.node_for(Descriptor(::open(path_of(made).c_str(), O_PATH | O_CLOEXEC)));
+        node = plain;
+        return plain != nullptr ? plain->adopt(std::move(made), handle) : errno;
+      }
+    }
+    const int error = look_up(requester, name, node);
+    return error != 0 ? error : node->open(requester, flags, handle);
+  }
+
+  int open(const Requester& requester, int, SharedHandle& handle) override {
+    Descriptor opened;
+    if (const int error = open_child(requester, ".", O_RDONLY | O_DIRECTORY, 0, opened); error != 0) return error;
+    std::set<std::string> missing;
+    for (const MappedPath& mapped : all_.files_.settings.paths)
+      if (const std::filesystem::path place = mapped.is_pattern() ? "" : mapped.place();
+          place.parent_path() == path() && all_.files_.get(mapped)->is_missing())
+        missing.insert(place.filename());
+    handle = list_folder(std::move(opened), [missing](const char* name) { return missing.contains(name); });
+    return 0;
+  }
+
+  int make(const Requester& requester, const std::string& name, mode_t mode, const char* target) override {
+    if (target != nullptr) return call_as(requester, [&] { return ::symlinkat(target, file().get(), name.c_str()); });
+    if (!S_ISDIR(mode) && !S_ISREG(mode)) {
+      base::tell_once("hiqlite: " + place_of(name) +
+                      ": below the folder of a pattern, other programs could not reach a socket or a pipe; put it "
+                      "elsewhere");
+      return EPERM;
+    }
+    return call_as(requester, [&] {
+      const int folder = file().get();
+      if ((S_ISDIR(mode) ? ::mkdirat(folder, name.c_str(), mode) : ::mknodat(folder, name.c_str(), mode, 0)) != 0)
+        return -1;
+      return restore_mode(Descriptor(::openat(folder, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)), mode);
+    });
+  }
+
+  int link(const Requester& requester, const std::string& name, Node& source) override {
+    const auto* const plain = dynamic_cast<PlainNode*>(&source);
+    if (plain == nullptr) return EPERM;
+    return call_as(requester, [&] {
+      return ::linkat(AT_FDCWD, path_of(plain->file()).c_str(), file().get(), name.c_str(), AT_SYMLINK_FOLLOW);
+    });
+  }
+
+  int remove(const Requester& requester, const std::string& name, int flags) override {
+    if (all_.side_file_at(place_of(name)) != nullptr) return 0;
+    if (is_kept(place_of(name), Reservations::kMayGo)) return EBUSY;
+    return call_as(requester, [&] { return ::unlinkat(file().get(), name.c_str(), flags); });
+  }
+
+  int rename(const Requester& requester, const std::string& name, Node& new_folder, const std::string& new_name,
+             unsigned flags) override {
+    auto& other = static_cast<FolderNode&>(new_folder);
+    for (const std::string& place : {place_of(name), other.place_of(new_name)})
+      if (is_kept(place, Reservations::kStay) || has_database_below(place)) return EBUSY;
+    return call_as(requester, [&] {
+      return ::renameat2(file().get(), name.c_str(), other.file().get(), new_name.c_str(), flags);
+    });
+  }
+
+  std::atomic<bool> is_root = false;
+
+ private:
+  [[nodiscard]] std::string place_of(const std::string& name) const { return path() + "/" + name; }
+
+  int open_child(const Requester& requester, const std::string& name, int flags, mode_t mode, Descriptor& out) {
+    return call_as(requester, [&] {
+      out = Descriptor(::openat(file().get(), name.c_str(), flags | O_NOFOLLOW | O_CLOEXEC, mode));
+      return out.get() >= 0 && (flags & O_CREAT) != 0 ? restore_mode(out, mode) : out.get();
+    });
+  }
+
+  // Null: no database can be there.
+  std::shared_ptr<DatabaseFile> file_of(const std::string& place) {
+    const auto mapped = file_at(all_.files_.settings.paths, place);
+    return mapped && *mapped ? all_.files_.get(**mapped) : nullptr;
+  }
+
+  // A local file may have the size of a placeholder.
+  static bool stands_for(DatabaseFile& file, const std::string& place) {
+    if (vfs::is_mount_point(place) || is_known_present(file.database)) return true;
+    const auto origin = vfs::read_placeholder(place);
+    return origin && origin->database == file.database.mapped().name;
+  }
+
+  // `plain`: what the disk has. Null: nothing.
+  SharedNode choose(const std::string& place, const std::shared_ptr<PlainNode>& plain) {
+    if (struct stat info{}; plain != nullptr && (plain->stat({}, info) != 0 || !S_ISREG(info.st_mode))) return plain;
+    const AtPath found = plain != nullptr ? vfs::look_at(path_of(plain->file())) : AtPath::kNothing;
+    if (found == AtPath::kOther && !has_whole_pages(place)) return plain;
+    const std::shared_ptr<DatabaseFile> file = file_of(place);
+    if (file == nullptr || (found == AtPath::kOther && database_header(place).empty())) return plain;
+    if (vfs::is_missing(found)) file->database.doubt();
+    // The placeholder of a new database arrives a moment later.
+    if (has_text(found) ? !stands_for(*file, place) : found == AtPath::kOther || !is_known_present(file->database))
+      return plain == nullptr || has_text(found) ? plain : make_member_node(file, all_.place_at(place, file), plain);
+    if (!file->database.mapped().is_member && file->is_missing()) return nullptr;
+    return std::make_shared<DatabaseNode>(file, all_.place_at(place, file),
+                                          plain != nullptr ? plain->number() : file->number);
+  }
+
+  enum class Reservations : std::uint8_t { kMayGo, kStay };
+  // The program may have dropped the database a moment ago.
+  bool is_kept(const std::string& place, Reservations reservations) {
+    const AtPath found = vfs::look_at(place);
+    const std::shared_ptr<DatabaseFile> file = found != AtPath::kOther ? file_of(place) : nullptr;
+    if (file == nullptr || (has_text(found) && !stands_for(*file, place))) return false;
+    file->database.doubt();
+    const bool may_go = file->database.mapped().is_member && (!has_text(found) || reservations == Reservations::kMayGo);
+    const auto exists = file->database.exists(base::now() + base::kSecond);
+    if (may_go && (exists ? !*exists : !has_text(found))) return false;
+    file->database.tell("the program cannot delete, rename or replace the file. To delete the database on all nodes: " +
+                        drop_command(base::data_dir_option(file->database.data_dir()), file->database.mapped().name));
+    return true;
+  }
+
+  bool has_database_below(const std::string& folder) {
+    if (std::error_code missing; !std::filesystem::is_directory(std::filesystem::symlink_status(folder, missing)))
+      return false;
+    for (const MappedPath& mapped : all_.files_.settings.paths)
+      for (const std::string& place : mapped.is_pattern() ? files_on_disk(mapped) : std::vector{mapped.place()})
+        if (place.starts_with(folder + "/") && is_kept(place, Reservations::kStay)) return true;
+    return false;
+  }
+
+  CoveredFolders& all_;
+};
+
+std::shared_ptr<PlainNode> CoveredFolders::node_for(Descriptor file) {
+  struct stat info {};
+  if (::fstat(file.get(), &info) != 0) return nullptr;
+  const base::MutexLock lock(mutex_);
+  if (nodes_.size() + places_.size() >= tidy_at_size_) {
+    const auto has_ended = [](const auto& each) { return each.second.expired(); };
+    std::erase_if(nodes_, has_ended);
+    std::erase_if(places_, has_ended);
+    tidy_at_size_ = std::max(kTidySizeMin, 2 * (nodes_.size() + places_.size()));
+  }
+  std::weak_ptr<PlainNode>& known = nodes_[{info.st_dev, info.st_ino}];
+  if (std::shared_ptr<PlainNode> node = known.lock()) return node;
+  if (home_device_ == 0) home_device_ = info.st_dev;
+  const ino_t number = info.st_ino ^ (info.st_dev ^ home_device_) << kDeviceShift;
+  std::shared_ptr<PlainNode> node = S_ISDIR(info.st_mode) ? std::make_shared<FolderNode>(*this, std::move(file), number)
+                                                          : std::make_shared<PlainNode>(std::move(file), number);
+  known = node;
+  return node;
+}
+
+std::shared_ptr<CoveredFolders::FolderPlace> CoveredFolders::place_at(const std::string& path,
+                                                                      const std::shared_ptr<DatabaseFile>& file) {
+  const base::MutexLock lock(mutex_);
+  std::shared_ptr<FolderPlace> place = places_[path].lock();
+  if (place == nullptr) places_[path] = place = std::make_shared<FolderPlace>(path, file);
+  return place;
+}
+
+SharedNode CoveredFolders::side_file_at(const std::string& path) {
+  for (std::size_t file = 1; file < kSuffixes.size(); ++file) {
+    if (!path.ends_with(kSuffixes[file])) continue;
+    const base::MutexLock lock(mutex_);
+    const auto found = places_.find(std::string(base::without_suffix(path, {kSuffixes[file]})));
+    const std::shared_ptr<FolderPlace> place = found != places_.end() ? found->second.lock() : nullptr;
+    return place != nullptr ? place->shown(file) : nullptr;
+  }
+  return nullptr;
+}
+
+base::Result<SharedNode> CoveredFolders::root_at(const std::string& path) {
+  const SharedNode node = node_for(Descriptor(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)));
+  if (node == nullptr) return base::make_error(base::Code::kIo, "cannot open the folder " + path);
+  static_cast<FolderNode&>(*node).is_root = true;
+  return node;
+}
+
+}  // namespace cli::mount

@@ -1,0 +1,159 @@
+// See database_file.h.
+#include "cli/mount/files/database_file.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "base/os/file_owner.h"
+#include "base/os/posix_env.h"
+#include "cli/mount/files/database_handle.h"
+
+namespace cli::mount {
+namespace {
+
+// An archiver opens a file right after its stat(). A later open may be meant to see a commit that came between them.
+constexpr base::Micros kStatToOpenMax = 250 * base::kMillisecond;
+constexpr base::Micros kStatMemory = 30 * base::kSecond;
+constexpr std::ptrdiff_t kStatSnapshotsMax = 16;  // each has a connection
+constexpr std::size_t kStatsMax = 1024;
+
+std::atomic<ino_t> g_last_number = kOwnNumbers / 2;
+
+}  // namespace
+
+DatabaseFile::DatabaseFile(DatabaseFiles& files, const MappedPath& mapped)
+    : all(files),
+      database(mapped, files.settings.data_dir, files.settings.parameters(), files.settings.read_level()),
+      local(database),
+      number(++g_last_number) {}
+
+bool DatabaseFile::is_missing() {
+  if (is_touched) return false;
+  const auto exists = database.exists(base::now() + base::kSecond);
+  return exists && !*exists;
+}
+
+bool DatabaseFile::admits(uid_t user, const Place& place) {
+  if (user == 0 || user == ::geteuid()) return true;
+  const auto owner = base::owner_of(place.path().substr(0, place.path().rfind('/') + 1));
+  if (owner && owner->user == user) return true;
+  database.tell("user " + std::to_string(user) + " may not use it; give its folder to that user");
+  return false;
+}
+
+void DatabaseFile::fill(const Requester& requester, const Extent& extent, ino_t inode, struct stat& info) const {
+  info = {};
+  info.st_ino = inode;
+  info.st_nlink = 1;
+  info.st_uid = requester.user;
+  info.st_gid = requester.group;
+  info.st_mode = S_IFREG | mode;
+  info.st_size = extent.size;
+  info.st_blocks = extent.size / 512;
+  info.st_ctim = info.st_atim =
+      info.st_mtim = {extent.changed_at / base::kSecond, extent.changed_at % base::kSecond * 1000};
+}
+
+Extent DatabaseFile::stat_path(pid_t thread, ino_t& inode) {
+  LocalView::SharedSnapshot snapshot = local.take(LocalView::Patience::kBrief);
+  const Extent extent = Extent::of(snapshot);
+  const base::MutexLock lock(mutex_);
+  if (const auto last = stats_.extract(thread); last && last.mapped().own_number != 0) inode = last.mapped().own_number;
+  std::ptrdiff_t kept = 0;
+  for (const auto& [other, last] : stats_) {
+    if (last.snapshot == nullptr || snapshot == nullptr) continue;
+    if (last.snapshot->version == snapshot->version && last.snapshot->is_fresh == snapshot->is_fresh)
+      snapshot = last.snapshot;
+    else
+      ++kept;
+  }
+  if (kept >= kStatSnapshotsMax || extent.size == 0) snapshot.reset();
+  if (stats_.size() < kStatsMax) stats_[thread] = {base::now(), extent.size, std::move(snapshot)};
+  return extent;
+}
+
+void DatabaseFile::note_own_number(pid_t thread, ino_t inode) {
+  const base::MutexLock lock(mutex_);
+  stats_[thread] = {.at = base::now(), .own_number = inode};
+}
+
+void DatabaseFile::forget_stat(pid_t thread) {
+  const base::MutexLock lock(mutex_);
+  if (const auto found = stats_.find(thread); found != stats_.end())
+    found->second = {found->second.at, found->second.size};
+}
+
+void DatabaseFile::note_write(base::Micros opened_at) {
+  const base::MutexLock lock(mutex_);
+  writer_opened_at_ = std::max(writer_opened_at_, opened_at);
+}
+
+// SQLite merges the locks of all files with one inode number, in a process and in its forked children.
+bool DatabaseFile::add(const std::shared_ptr<DatabaseHandle>& handle, pid_t thread) {
+  const pid_t process = handle->process();
+  base::MutexLock lock(mutex_);
+  bool is_in_process = false;
+  bool is_anywhere = false;
+  for (const auto& [other, open] : opens_) {
+    is_anywhere = is_anywhere || open.has_usual_number;
+    is_in_process = is_in_process || (open.has_usual_number && (open.process == process || open.process == 0));
+  }
+  const bool is_free = !is_anywhere || (!is_in_process && !has_only_forked(process));
+  opens_[handle.get()] = {handle, process, is_free};
+  auto last = stats_.extract(thread);
+  if (!last) return is_free;
+  // The thread may have waited for a process that it has started meanwhile.
+  const bool is_of_open = base::now() < last.mapped().at + kStatToOpenMax && writer_opened_at_ < last.mapped().at;
+  lock.unlock();
+  handle->connection().copy().follow_stat(last.mapped().size, is_of_open ? last.mapped().snapshot : nullptr);
+  return is_free;
+}
+
+void DatabaseFile::remove(const DatabaseHandle& handle) {
+  const base::MutexLock lock(mutex_);
+  opens_.erase(&handle);
+}
+
+std::vector<std::shared_ptr<DatabaseHandle>> DatabaseFile::handles() {
+  std::vector<std::shared_ptr<DatabaseHandle>> found;
+  const base::MutexLock lock(mutex_);
+  for (const auto& [key, open] : opens_)
+    if (auto handle = open.handle.lock()) found.push_back(std::move(handle));
+  return found;
+}
+
+void DatabaseFile::tick() {
+  for (const auto& handle : handles()) handle->tick();
+  for (const auto reads : {MountedDatabase::Reads::kAsConfigured, MountedDatabase::Reads::kLocal})
+    database.idle(reads).close_unused();
+  const base::Micros now = base::now();
+  const base::MutexLock lock(mutex_);
+  std::erase_if(stats_, [now](const auto& each) { return now >= each.second.at + kStatMemory; });
+  for (auto& [thread, last] : stats_)
+    if (now >= last.at + kStatToOpenMax) last.snapshot.reset();
+}
+
+std::shared_ptr<DatabaseFile> DatabaseFiles::get(const MappedPath& mapped) {
+  const base::MutexLock lock(mutex_);
+  std::shared_ptr<DatabaseFile>& file = files_[mapped.name];
+  if (file == nullptr) file = std::make_shared<DatabaseFile>(*this, mapped);
+  return file;
+}
+
+// A pattern also matches the names of other files.
+void DatabaseFiles::tick() {
+  std::vector<std::shared_ptr<DatabaseFile>> all;
+  {
+    const base::MutexLock lock(mutex_);
+    std::erase_if(files_, [](const auto& each) {
+      const MountedDatabase& database = each.second->database;
+      return each.second.use_count() == 1 && database.mapped().is_member && !database.is_known_to_exist();
+    });
+    for (const auto& [name, file] : files_) all.push_back(file);
+  }
+  for (const auto& file : all) file->tick();
+}
+
+}  // namespace cli::mount

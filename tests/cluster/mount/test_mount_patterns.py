@@ -1,0 +1,100 @@
+"""Patterns on the mount, which serves their whole folder: its databases are replicated, and its other files stay those on disk."""
+import os
+
+from harness import prepared, scenes, wait_until
+from mount.mounted import MOUNT, machines, start_python
+from run.launching import AS_NOBODY, NOBODY, PYTHON, Machine, ask, finish, image
+from support.mount import need_mount
+
+BUSY = "Device or resource busy"
+USERS = "users/*/db.sqlite"
+
+
+def program_names_its_databases(workspace):
+    with machines(workspace, 3) as (cluster, (machine, other, _)):
+        program, reader = start_python(machine, db=USERS), start_python(other, db=USERS)
+        assert ask(program, "os.mkdir('users/ann'); path = 'users/ann/db.sqlite'; a, b = connect(path), connect(path)") == "ok"
+        assert ask(program, "one(b, 'PRAGMA user_version'); a.execute('CREATE TABLE t AS SELECT 7 AS x')") == "ok"
+        assert ask(program, "one(b, 'SELECT x FROM t'), os.path.getsize(path), a.close(), b.close()") == "(7, 8192, None, None)"
+        wait_until(lambda: ask(reader, "os.path.exists('users/ann/db.sqlite')") == "True", "the file on the other node")
+        assert ask(reader, "one(connect('file:users/ann/db.sqlite?mode=ro', uri=True), 'SELECT x FROM t')") == "7"
+        assert ask(reader, "connect('file:users/ann/none.sqlite?mode=rw', uri=True)") == "SQLITE_CANTOPEN"
+        for attempt in "os.remove(path)", "os.rename(path, 'users/ann/old')", "os.rename('users/ann', 'users/bob')", "shutil.rmtree('users/ann')":
+            assert ask(program, attempt) == BUSY, attempt
+        assert "hql_drop_database('users--ann--db.sqlite')" in machine.log()
+        wait_until(lambda: machine.is_placeholder("users/ann/db.sqlite"), "the placeholder")
+        cluster.servers[0].execute("SELECT hql_drop_database('users--ann--db.sqlite')")
+        assert ask(program, "os.system('rm -r users/ann || rm -rf users/ann'), os.mkdir('users/ann')") == "(0, None)"
+        assert ask(program, "connect(path).execute('CREATE TABLE t AS SELECT 8 AS x')") == "ok"
+        assert finish(program) == finish(reader) == 0
+        assert other.run("sqlite3", "users/ann/db.sqlite", "SELECT x FROM t", db=USERS).stdout == "8\n"
+
+
+def other_files_stay_local(workspace):
+    """All of them match the pattern. The node's own folder is among them, and the program starts there."""
+    with Machine(workspace) as machine:
+        program = start_python(machine, db="*=app")
+        assert ask(program, "import fcntl, mmap, socket; connect().execute('CREATE TABLE t AS SELECT 7 AS x')") == "ok"
+        for name, size in ("lock", 5), ("short", 991), ("long", 997), ("pages", 4096):
+            assert ask(program, f"fd = os.open('{name}', os.O_RDWR | os.O_CREAT); fcntl.flock(fd, fcntl.LOCK_EX); "
+                                f"os.write(fd, b'x' * {size})") == "ok"
+            assert ask(program, f"os.fstat(fd).st_size, os.pread(fd, 2, 0), len(open('{name}').read())") == f"({size}, b'xx', {size})"
+            assert machine.text(name) == "x" * size
+            machine.call("flock", "-n", name, "true", code=1)
+        assert ask(program, "file = open('mapped', 'w+b'); file.truncate(3); "
+                            "view = mmap.mmap(file.fileno(), 3); view[:] = b'abc'; view.flush()") == "ok"
+        assert ask(program, "os.umask(0); os.mkdir('folder', 0o777); os.link('mapped', 'folder/hard'); os.symlink('hard', 'folder/soft')") == "ok"
+        assert ask(program, "os.utime('mapped', (1, 2)); os.rename('folder', 'moved'); os.remove('lock')") == "ok"
+        assert machine.text("moved/soft") == "abc" and os.stat(machine.path("moved")).st_mode & 0o777 == 0o777
+        assert os.path.getmtime(machine.path("mapped")) == 2
+        machine.write("mapped", "from outside")
+        assert ask(program, "open('moved/soft').read(), sorted(os.listdir('moved'))") == "('from outside', ['hard', 'soft'])"
+        assert ask(program, "socket.socket(socket.AF_UNIX).bind('socket')") == "Operation not permitted" and "put it elsewhere" in machine.log()
+        listed = f"os.popen('{machine.command} exec \"SELECT group_concat(name) FROM hql_databases WHERE name LIKE \\'app%\\'\"').read().strip()"
+        assert ask(program, listed) == "app--app.db" and finish(program) == 0
+
+
+def local_wal_file_has_one_launcher(workspace):
+    """Its -shm on the mount shares no memory with that on disk."""
+    with machines(workspace, 1) as (_, (machine,)):
+        program = start_python(machine, db="data/*.db")
+        assert ask(program, "a = connect('data/local'); a.executescript('PRAGMA journal_mode = WAL;CREATE TABLE t AS SELECT 7 AS x')") == "ok"
+        assert ask(program, "os.system('sqlite3 data/local \"INSERT INTO t VALUES (1)\"'), one(a, 'SELECT sum(x) FROM t')") == "(0, 8)"
+        machine.call("sqlite3", "data/local", "SELECT x FROM t", code=None)
+        assert ask(program, "a.close()") == "ok"
+        outside = machine.start(PYTHON, "-c", "import sqlite3; db = sqlite3.connect('data/local'); "
+                                              "print(db.execute('SELECT 1 FROM t'), flush=True); input()",
+                                db="other.db")
+        assert outside.stdout.readline()
+        assert ask(program, "one(connect('data/local'), 'SELECT x FROM t')").startswith("SQLITE_") and "in use outside" in machine.log()
+
+
+def template_is_imported_or_refused(workspace):
+    program = PYTHON, "-c", ("import shutil, sqlite3, sys; shutil.copy('template', sys.argv[1]); "
+                             "sqlite3.connect(sys.argv[1]).executescript('UPDATE t SET x = 8')")
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.call("sqlite3", "template", "CREATE TABLE t AS SELECT 7 AS x")
+        machine.run(*program, "data/a.db", db="data/*.db", options=[*MOUNT, "--import"])
+        machine.write("data/a.db-wal", "of a restore")
+        done = machine.run("sh", "-ec", "sqlite3 data/a.db 'SELECT x FROM t'; cp -rx . ../all 2>&1", db="data/*.db", options=MOUNT)
+        assert done.stdout == "8\n" and "it is kept as" in done.stderr and "--one-file-system or -x leaves it out" in done.stderr, done
+        assert "has become a plain file" in machine.run(*program, "data/b.db", db="data/*.db", options=MOUNT, code=1).stderr
+        assert machine.call("sqlite3", "data/b.db", "SELECT x FROM t").stdout == "7\n"
+
+
+def files_have_the_rights_of_their_user(workspace):
+    with image(workspace) as machine:
+        def run(script, code=0):
+            return machine.run("sh", "-c", f"{AS_NOBODY} sh -ec '{script}'", db="data/*.db", options=["-c", "{}", *MOUNT], code=code)
+
+        machine.call("sh", "-ec", f"install -d -o {NOBODY} data; mkdir -m 700 data/closed; echo secret >data/root; chmod 600 data/root")
+        assert run('echo text >data/own; sqlite3 data/a.db "CREATE TABLE t(x); SELECT count(*) FROM t"').stdout == "0\n"
+        assert os.stat(machine.path("data/own")).st_uid == NOBODY
+        for script in "cat data/root", "ls data/closed", "touch data/closed/file", "chmod 666 data/root", "chown 0 data/own", "test -r data/root":
+            assert run(script, code=None).stdout == "", script
+
+
+SCENES = scenes(*prepared(need_mount, other_files_stay_local),
+                slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
+                              files_have_the_rights_of_their_user),
+                memory=True)
