@@ -400,7 +400,8 @@ base::Result<std::vector<vfs::Mapping>> mappings_of(const Parsed& parsed, const 
                             "--pipeline \"" + parsed.get("pipeline") + "\": expected safe, full or off");
   if (const std::string action = parsed.get("lost-write", "exit");
       action != "exit" && action != "strict" && action != "error")
-    return base::make_error(base::Code::kArgument, "--lost-write \"" + action + "\": expected exit, strict or error");
+    return base::make_error(base::Code::kArgument,
+                            "--lost-write \"" + action + "\": expected exit or error, or strict");
   return mappings;
 }
 

@@ -343,6 +343,8 @@ class Scene {
     Connection connection(
         database_, local_, [](std::size_t, base::ByteView) {}, [](cli::mount::Need) { return true; });
     FUZZ_REQUIRE(connection.lock(File::kDatabase, {LockType::kShared, FileLock::kSharedRange}) == 0);
+    base::Bytes first(page_size());
+    FUZZ_REQUIRE(connection.read(File::kDatabase, 0, first) == 0 && first == log_[0]);
     FUZZ_REQUIRE(connection.open(File::kWal) == 0 && connection.open(File::kIndex) == 0);
     for (const LockType type : {LockType::kShared, LockType::kUnlock, LockType::kShared})
       FUZZ_REQUIRE(connection.lock(File::kIndex, {type, FileLock::kFirstReader}) == 0);
@@ -373,7 +375,8 @@ class Scene {
     if (!after.is_writing || before.is_writing || after.in_wal_mode) return;
     base::Bytes counter(sizeof(std::uint32_t));
     FUZZ_REQUIRE(program.connection->read(File::kDatabase, kCounterAt, counter) == 0);
-    program.transaction.counter = counter.empty() ? 0 : base::load_be32(counter.data());
+    const base::MutexLock lock(program.connection->mutex_);
+    program.transaction.counter = program.connection->journal_.is_empty_ ? 0 : base::load_be32(counter.data());
   }
 
   // Each call on a connection passes here.
@@ -491,6 +494,7 @@ class Scene {
   // walTryBeginRead()
   void begin_read() {
     if (!state_of(*program_).is_locked) lock(File::kDatabase, LockType::kShared, FileLock::kSharedRange);
+    if (!state_of(*program_).is_reading) read(File::kDatabase, 0, page_size());
     open(File::kWal);
     open(File::kIndex);
     const std::size_t shown = program_->shown;

@@ -101,15 +101,27 @@ class CoveredFolders::FolderNode final : public PlainNode {
   }
 
   int look_up(const Requester& requester, const std::string& name, SharedNode& node) override {
-    Descriptor found;
-    const int error = open_child(requester, name, O_PATH, 0, found);
+    struct stat info {};
+    const int error =
+        call_as(requester, [&] { return ::fstatat(file().get(), name.c_str(), &info, AT_SYMLINK_NOFOLLOW); });
     if (error != 0 && error != ENOENT) return error;
     const std::string place = place_of(name);
     if (node = all_.side_file_at(place); node != nullptr) return 0;
-    const std::shared_ptr<PlainNode> plain = error == 0 ? all_.node_for(std::move(found)) : nullptr;
-    if (error == 0 && plain == nullptr) return errno;
-    node = choose(place, plain);
-    return node != nullptr ? 0 : ENOENT;
+    std::shared_ptr<DatabaseFile> database;
+    const Kind kind = error == 0 && !S_ISREG(info.st_mode) ? Kind::kPlain : kind_of(place, database);
+    if (kind == Kind::kMissing) return ENOENT;
+    // A placeholder is not opened, because the launcher would report a read.
+    if (kind == Kind::kDatabase) {
+      node = std::make_shared<DatabaseNode>(database, all_.place_at(place, database),
+                                            error == 0 ? all_.number_of(info) : database->number);
+      return 0;
+    }
+    Descriptor found;
+    if (const int failed = open_child(requester, name, O_PATH, 0, found); failed != 0) return failed;
+    const std::shared_ptr<PlainNode> plain = all_.node_for(std::move(found));
+    if (plain == nullptr) return errno;
+    node = kind == Kind::kPlain ? plain : make_member_node(database, all_.place_at(place, database), plain);
+    return 0;
   }
 
   int create(const Requester& requester, const std::string& name, int flags, mode_t mode, SharedNode& node,
@@ -211,20 +223,21 @@ class CoveredFolders::FolderNode final : public PlainNode {
     return origin && origin->database == file.database.mapped().name;
   }
 
-  // `plain`: what the disk has. Null: nothing.
-  SharedNode choose(const std::string& place, const std::shared_ptr<PlainNode>& plain) {
-    if (struct stat info{}; plain != nullptr && (plain->stat({}, info) != 0 || !S_ISREG(info.st_mode))) return plain;
-    const AtPath found = plain != nullptr ? vfs::look_at(path_of(plain->file())) : AtPath::kNothing;
-    if (found == AtPath::kOther && !has_whole_pages(place)) return plain;
-    const std::shared_ptr<DatabaseFile> file = file_of(place);
-    if (file == nullptr || (found == AtPath::kOther && database_header(place).empty())) return plain;
-    if (vfs::is_missing(found)) file->database.doubt();
+  enum class Kind : std::uint8_t { kPlain, kMissing, kUndecided, kDatabase };
+  Kind kind_of(const std::string& place, std::shared_ptr<DatabaseFile>& file) {
+    const AtPath found = vfs::look_at(place);
+    if (found == AtPath::kOther && !has_whole_pages(place)) return Kind::kPlain;
+    file = file_of(place);
+    if (file == nullptr) return Kind::kPlain;
+    if (found == AtPath::kOther) return database_header(place).empty() ? Kind::kPlain : Kind::kUndecided;
+    if (has_text(found) && !stands_for(*file, place)) return Kind::kPlain;
+    if (has_text(found))
+      return file->database.mapped().is_member || !file->is_missing() ? Kind::kDatabase : Kind::kMissing;
     // The placeholder of a new database arrives a moment later.
-    if (has_text(found) ? !stands_for(*file, place) : found == AtPath::kOther || !is_known_present(file->database))
-      return plain == nullptr || has_text(found) ? plain : make_member_node(file, all_.place_at(place, file), plain);
-    if (!file->database.mapped().is_member && file->is_missing()) return nullptr;
-    return std::make_shared<DatabaseNode>(file, all_.place_at(place, file),
-                                          plain != nullptr ? plain->number() : file->number);
+    file->database.doubt();
+    return is_known_present(file->database) ? Kind::kDatabase
+           : found == AtPath::kEmpty        ? Kind::kUndecided
+                                            : Kind::kMissing;
   }
 
   enum class Reservations : std::uint8_t { kMayGo, kStay };
@@ -254,9 +267,16 @@ class CoveredFolders::FolderNode final : public PlainNode {
   CoveredFolders& all_;
 };
 
+ino_t CoveredFolders::number_of(const struct stat& info) {
+  const base::MutexLock lock(mutex_);
+  if (home_device_ == 0) home_device_ = info.st_dev;
+  return info.st_ino ^ (info.st_dev ^ home_device_) << kDeviceShift;
+}
+
 std::shared_ptr<PlainNode> CoveredFolders::node_for(Descriptor file) {
   struct stat info {};
   if (::fstat(file.get(), &info) != 0) return nullptr;
+  const ino_t number = number_of(info);
   const base::MutexLock lock(mutex_);
   if (nodes_.size() + places_.size() >= tidy_at_size_) {
     const auto has_ended = [](const auto& each) { return each.second.expired(); };
@@ -266,8 +286,6 @@ std::shared_ptr<PlainNode> CoveredFolders::node_for(Descriptor file) {
   }
   std::weak_ptr<PlainNode>& known = nodes_[{info.st_dev, info.st_ino}];
   if (std::shared_ptr<PlainNode> node = known.lock()) return node;
-  if (home_device_ == 0) home_device_ = info.st_dev;
-  const ino_t number = info.st_ino ^ (info.st_dev ^ home_device_) << kDeviceShift;
   std::shared_ptr<PlainNode> node = S_ISDIR(info.st_mode) ? std::make_shared<FolderNode>(*this, std::move(file), number)
                                                           : std::make_shared<PlainNode>(std::move(file), number);
   known = node;

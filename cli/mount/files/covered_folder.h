@@ -25,6 +25,7 @@ class CoveredFolders {
   class FolderNode;
   class FolderPlace;
 
+  ino_t number_of(const struct stat& info);
   // `file`: opened with O_PATH. Null: see errno.
   std::shared_ptr<PlainNode> node_for(Descriptor file);
   std::shared_ptr<FolderPlace> place_at(const std::string& path, const std::shared_ptr<DatabaseFile>& file);

@@ -111,7 +111,7 @@ def copy_has_the_size_that_was_asked(workspace):
     grow = "db.execute('INSERT INTO t VALUES (zeroblob(50000))')"
     child = "os.system('sqlite3 app.db \"INSERT INTO t VALUES (zeroblob(50000))\"')"
     in_thread = f"pool.submit(lambda: {grow}).result()"
-    computes = "end = time.monotonic() + 0.5; any(time.monotonic() > end for _ in iter(int, 1))"
+    pause = "time.sleep(0.5)"  # tidy: allow(sleep) the stat() gets too old for the open
     size, save = "size = os.path.getsize('app.db')", "open('copy.db', 'wb', 0).write"
     with machines(workspace, 1) as (_, (machine,)):
         machine.sql("CREATE TABLE t(x)")
@@ -121,7 +121,7 @@ def copy_has_the_size_that_was_asked(workspace):
         for steps, missing in ((f"file = open('app.db', 'rb', 0); size = os.fstat(file.fileno()).st_size; {grow}; {save}(file.read(size))", 1),
                                (f"{size}; {grow}; {save}(open('app.db', 'rb').read())", 0),
                                (f"{size}; {child}; {save}(open('app.db', 'rb').read())", 0),
-                               (f"{size}; {computes}; {in_thread}; {save}(open('app.db', 'rb').read())", 0),
+                               (f"{size}; {pause}; {in_thread}; {save}(open('app.db', 'rb').read())", 0),
                                (f"file = open('app.db', 'rb'); {grow}; fcntl.flock(file, fcntl.LOCK_SH); {save}(file.read(1 << 30))", 0),
                                (f"file = open('app.db', 'rb', 0); head = file.read(100); {grow}; {save}(head + file.read(1 << 30))", 1)):
             assert ask(program, steps) == "ok", steps

@@ -142,9 +142,9 @@ def programs_out_of_reach(workspace):
         machine.write("script", "#!/usr/bin/env ./fully\n")
         os.chmod(machine.path("script"), 0o755)
         for program, reason in ("./fully", "fully statically"), ("./script", "fully statically"), ("./alpine", "glibc"):
-            # The mount serves no pattern.
-            assert reason in machine.run(program, db="data/", code=1).stderr
-            assert reason in machine.hiqlite("run", "--check", "--db", "data/", "--", program, code=1).stderr
+            # The mount serves no reset.
+            assert reason in machine.run(program, options=["--allow-reset"], code=1).stderr
+            assert reason in machine.hiqlite("run", "--check", "--db", "app.db", "--allow-reset", "--", program, code=1).stderr
         assert not os.path.exists(machine.path("app.db"))
         # Behind a shell only the path shows it.
         for options in [], ["--import"]:
