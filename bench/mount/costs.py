@@ -195,22 +195,18 @@ def peak_mib(pid: int) -> float:
 def measure_memory(stack: contextlib.ExitStack, folder: Path, options: argparse.Namespace) -> str:
     nodes = (start_cluster(stack, folder / "nodes", options.build, 0, {}) if options.nodes == 3 else
              Nodes(stack, folder / "nodes", options.build, [{"listen_addr_api": "none"}]))
-    node, rows, lines = nodes.leader(), options.mb * 1_000_000 // ROW_BYTES, []
+    node, rows = nodes.leader(), options.mb * 1_000_000 // ROW_BYTES
     nodes.ask(node, "exec", "CREATE TABLE big(id INTEGER PRIMARY KEY, version INTEGER, v BLOB)")
     insert = (f"WITH RECURSIVE s(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM s WHERE i < {rows}) "
               f"INSERT INTO big SELECT i, ?1, randomblob({ROW_BYTES}) FROM s")
-    for version, (title, statement) in enumerate((
-            ("`INSERT`", insert),
-            ("`UPDATE` of all rows", f"UPDATE big SET version = ?1, v = randomblob({ROW_BYTES})"))):
-        with contextlib.ExitStack() as own:
-            client, mount = mounted_client(own, nodes, node)
-            for server in nodes.servers.values():
-                Path(f"/proc/{server.pid}/clear_refs").write_text("5")  # resets the peak
-            _, began, ended = client.call("execute", statement, version)
-            if (found := {nodes.count(each, f"SELECT count(*) FROM big WHERE version = {version}") for each in nodes.ids}) != {rows}:
-                raise Failed(f"the nodes have {found} new rows instead of {rows}")
-            peaks = (peak_mib(mount), peak_mib(client.pid), max(peak_mib(server.pid) for server in nodes.servers.values()))
-            lines.append([title, *(f"{peak:,.0f}" for peak in peaks), f"{ended - began:.1f}"])
+    client, mount = mounted_client(stack, nodes, node)
+    for server in nodes.servers.values():
+        Path(f"/proc/{server.pid}/clear_refs").write_text("5")  # resets the peak
+    _, began, ended = client.call("execute", insert, 0)
+    if (found := {nodes.count(each, "SELECT count(*) FROM big") for each in nodes.ids}) != {rows}:
+        raise Failed(f"the nodes have {found} new rows instead of {rows}")
+    peaks = (peak_mib(mount), peak_mib(client.pid), max(peak_mib(server.pid) for server in nodes.servers.values()))
+    lines = [["`INSERT`", *(f"{peak:,.0f}" for peak in peaks), f"{ended - began:.1f}"]]
     return table([f"transaction of {options.mb:,} MB", "`hql-mount` (MiB)", "program (MiB)", "node (MiB)", "seconds"], lines)
 
 

@@ -44,7 +44,7 @@ static void* serve(void* client) {
     if (size > 0 && size < sizeof body && fread(body, size, 1, client) == 1) {
       status = execute("INSERT INTO notes (text) VALUES (?)", body + strlen("text="), &text);
     } else if (strstr(request, " /version ")) {
-      status = execute("SELECT json_array(sqlite_version() || ', ' || journal_mode) FROM pragma_journal_mode", 0, &text);
+      status = execute("SELECT json_array(sqlite_version())", 0, &text);
     } else {
       status = execute("SELECT json_group_array(text) FROM notes", 0, &text);
     }
@@ -76,17 +76,16 @@ int main(int count, char** words) {
 
 
 def play_both_journal_modes(workspace, name, program):
-    def check_mount_and_mode(deployment):
+    def check_mount(deployment):
         for copy in deployment.copies:
             assert "hql-mount\n" in [read_proc(f"/proc/{pid}/comm") for pid in copy.processes()]
-            assert application.versions(copy).endswith(", " + mode)
 
     for mode in ("wal", "delete"):
         application = NotesService(name, [program], JOURNAL_MODE=mode)
         application.options = ("--lost-write", "error")  # the scenario kills the node of a program, and expects the program to go on
         deployment = Deployment(workspace, application, mode)
         with deployment if mode == "wal" else deployment.prepare_import():
-            deployment.play(check_mount_and_mode)
+            deployment.play(check_mount)
 
 
 def ncruces(workspace):

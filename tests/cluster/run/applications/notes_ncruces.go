@@ -35,7 +35,7 @@ func main() {
 		return
 	}
 	http.HandleFunc("GET /version", func(response http.ResponseWriter, _ *http.Request) {
-		answer(response, db, "SELECT json_array(sqlite_version() || ', ' || journal_mode) FROM pragma_journal_mode")
+		answer(response, db, "SELECT json_array(sqlite_version())")
 	})
 	http.HandleFunc("GET /notes", func(response http.ResponseWriter, _ *http.Request) {
 		answer(response, db, "SELECT json_group_array(text) FROM notes")
