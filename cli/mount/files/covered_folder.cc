@@ -33,6 +33,13 @@ bool is_known_present(MountedDatabase& database) {
   return exists && *exists;
 }
 
+// The kernel serves such a file by itself, with no request.
+void warn_of_special_file(const std::string& place) {
+  base::tell_once("hiqlite: " + place +
+                  ": below the folder of a pattern, a socket or a pipe reaches no process outside the launcher; put it "
+                  "elsewhere");
+}
+
 // The kernel has applied the program's umask, and this process must not apply its own. As the requester.
 int restore_mode(const Descriptor& file, mode_t mode) {
   struct stat info {};
@@ -107,6 +114,7 @@ class CoveredFolders::FolderNode final : public PlainNode {
     if (error != 0 && error != ENOENT) return error;
     const std::string place = place_of(name);
     if (node = all_.side_file_at(place); node != nullptr) return 0;
+    if (error == 0 && (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))) warn_of_special_file(place);
     std::shared_ptr<DatabaseFile> database;
     const Kind kind = error == 0 && !S_ISREG(info.st_mode) ? Kind::kPlain : kind_of(place, database);
     if (kind == Kind::kMissing) return ENOENT;
@@ -160,12 +168,7 @@ class CoveredFolders::FolderNode final : public PlainNode {
 
   int make(const Requester& requester, const std::string& name, mode_t mode, const char* target) override {
     if (target != nullptr) return call_as(requester, [&] { return ::symlinkat(target, file().get(), name.c_str()); });
-    if (!S_ISDIR(mode) && !S_ISREG(mode)) {
-      base::tell_once("hiqlite: " + place_of(name) +
-                      ": below the folder of a pattern, other programs could not reach a socket or a pipe; put it "
-                      "elsewhere");
-      return EPERM;
-    }
+    if (!S_ISDIR(mode) && !S_ISREG(mode)) return warn_of_special_file(place_of(name)), EPERM;
     return call_as(requester, [&] {
       const int folder = file().get();
       if ((S_ISDIR(mode) ? ::mkdirat(folder, name.c_str(), mode) : ::mknodat(folder, name.c_str(), mode, 0)) != 0)

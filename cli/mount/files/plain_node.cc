@@ -8,6 +8,7 @@
 
 #include <algorithm>
 #include <climits>
+#include <csignal>
 #include <filesystem>
 #include <utility>
 
@@ -17,12 +18,19 @@
 namespace cli::mount {
 namespace {
 
-// A mapping of the mount shares no memory with one of the file on disk. So the program gets the -shm of a local SQLite file for itself:
-// the mount holds the byte that each user of that file locks, and the program's locks move out of its way.
+// The program gets the -shm of a local SQLite file for itself: the mount holds the byte that each user of that file locks, and the
+// program's locks move out of its way.
 constexpr std::int64_t kIndexInUseByte = 128;
 constexpr std::int64_t kIndexLocksAt = std::int64_t{1} << 40;
 
 int error_of(long rc) { return rc < 0 ? errno : 0; }
+
+// The kernel grants a read lease only for a file that nobody has open for writing. It tells only the owner and root.
+bool has_writer(const Descriptor& file) {
+  const Descriptor reader(::open(path_of(file).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
+  return ::fcntl(reader.get(), F_SETSIG, SIGURG) == 0 && ::fcntl(reader.get(), F_SETLEASE, F_RDLCK) != 0 &&
+         errno == EAGAIN;
+}
 
 class FolderHandle final : public Handle {
  public:
@@ -58,10 +66,18 @@ class FolderHandle final : public Handle {
 
 class PlainNode::FileHandle final : public Handle {
  public:
-  FileHandle(std::shared_ptr<PlainNode> node, Descriptor file, std::shared_ptr<Descriptor> index_lock)
-      : node_(std::move(node)), file_(std::move(file)), index_lock_(std::move(index_lock)) {}
+  FileHandle(std::shared_ptr<PlainNode> node, Use use, Descriptor file)
+      : node_(std::move(node)), use_(use), file_(std::move(file)) {}
+  FileHandle(const FileHandle&) = delete;
+  FileHandle& operator=(const FileHandle&) = delete;
 
-  [[nodiscard]] bool is_cached() const override { return true; }
+  ~FileHandle() override {
+    file_ = Descriptor();  // the next open must not take it for a writer outside
+    node_->end_use();
+  }
+
+  // Without the cache, the kernel refuses a shared mapping.
+  [[nodiscard]] bool is_cached() const override { return use_.is_index || !use_.has_writer_outside; }
 
   int read(std::int64_t offset, base::Bytes& out) override {
     const ssize_t size = ::pread(file_.get(), out.data(), out.size(), offset);
@@ -101,17 +117,17 @@ class PlainNode::FileHandle final : public Handle {
   void release() override { node_->locks_.release(*this); }
 
  private:
-  [[nodiscard]] std::int64_t shift() const { return index_lock_ != nullptr ? kIndexLocksAt : 0; }
+  [[nodiscard]] std::int64_t shift() const { return use_.is_index ? kIndexLocksAt : 0; }
 
   // The holder before may have been a process outside the mount.
   int after_lock(int error) {
-    if (error == 0 && index_lock_ == nullptr) drop_cache(*node_);
+    if (error == 0 && !use_.is_index) drop_cache(*node_);
     return error;
   }
 
   const std::shared_ptr<PlainNode> node_;
-  const Descriptor file_;
-  const std::shared_ptr<Descriptor> index_lock_;
+  const Use use_;
+  Descriptor file_;
 };
 
 PlainNode::PlainNode(Descriptor file, ino_t number)
@@ -164,35 +180,55 @@ int PlainNode::read_link(std::string& target) {
   return error_of(size);
 }
 
-int PlainNode::open(const Requester& requester, int flags, SharedHandle& handle) {
-  Descriptor opened;
-  const int kept = flags & (O_ACCMODE | O_APPEND | O_TRUNC | O_NOATIME);
-  const int error =
-      call_as(requester, [&] { return (opened = Descriptor(::open(path_of(file_).c_str(), kept | O_CLOEXEC))).get(); });
-  return error != 0 ? error : adopt(std::move(opened), handle);
-}
-
-int PlainNode::adopt(Descriptor opened, SharedHandle& handle) {
-  const bool is_index = path().ends_with("-shm");
+int PlainNode::begin_use(Origin origin, Use& use) {
   const base::MutexLock lock(mutex_);
-  std::shared_ptr<Descriptor> index_lock = is_index ? index_lock_.lock() : nullptr;
-  if (is_index && index_lock == nullptr) {
-    index_lock_ = index_lock = std::make_shared<Descriptor>(::open(path_of(file_).c_str(), O_RDWR | O_CLOEXEC));
+  if (users_ == 0) use_ = {origin == Origin::kFound && has_writer(file_), path().ends_with("-shm")};
+  if (users_ == 0 && use_.is_index) {
+    Descriptor index(::open(path_of(file_).c_str(), O_RDWR | O_CLOEXEC));
     struct flock range {};
     range.l_type = F_WRLCK;
     range.l_start = kIndexInUseByte;
     range.l_len = 1;
-    if (::fcntl(index_lock->get(), F_OFD_SETLK, &range) != 0) {
+    if (::fcntl(index.get(), F_OFD_SETLK, &range) != 0) {
       base::tell_once(
           "hiqlite: " + path() +
           " is in use outside this launcher. Below the folder of a pattern, a local SQLite file in WAL mode "
           "serves one launcher at a time; move it elsewhere");
       return EBUSY;
     }
+    index_lock_ = std::move(index);
   }
-  handle = std::make_shared<FileHandle>(std::static_pointer_cast<PlainNode>(shared_from_this()), std::move(opened),
-                                        std::move(index_lock));
+  ++users_;
+  return use = use_, 0;
+}
+
+void PlainNode::end_use() {
+  const base::MutexLock lock(mutex_);
+  if (--users_ == 0) index_lock_ = Descriptor();
+}
+
+int PlainNode::make_handle(Origin origin, const std::function<int(Descriptor&)>& open, SharedHandle& handle) {
+  Use use;
+  if (const int error = begin_use(origin, use); error != 0) return error;
+  Descriptor opened;
+  if (const int error = open(opened); error != 0) return end_use(), error;
+  handle =
+      std::make_shared<FileHandle>(std::static_pointer_cast<PlainNode>(shared_from_this()), use, std::move(opened));
   return 0;
+}
+
+int PlainNode::open(const Requester& requester, int flags, SharedHandle& handle) {
+  const int kept = flags & (O_ACCMODE | O_APPEND | O_TRUNC | O_NOATIME);
+  const auto open = [&](Descriptor& out) {
+    return call_as(requester,
+                   [&] { return (out = Descriptor(::open(path_of(file_).c_str(), kept | O_CLOEXEC))).get(); });
+  };
+  return make_handle(Origin::kFound, open, handle);
+}
+
+int PlainNode::adopt(Descriptor opened, SharedHandle& handle) {
+  return make_handle(
+      Origin::kCreated, [&opened](Descriptor& out) { return out = std::move(opened), 0; }, handle);
 }
 
 SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides) {

@@ -40,11 +40,25 @@ class PlainNode : public Node {
  private:
   class FileHandle;
 
+  // A mapping of the mount shares no memory with one of the file on disk. The first open decides what follows from that.
+  struct Use {
+    bool has_writer_outside = false;
+    bool is_index = false;  // a -shm
+  };
+  enum class Origin : std::uint8_t { kFound, kCreated };
+
+  // `open` returns 0 or an errno.
+  int make_handle(Origin origin, const std::function<int(Descriptor&)>& open, SharedHandle& handle);
+  int begin_use(Origin origin, Use& use);
+  void end_use();
+
   const Descriptor file_;
   const ino_t number_;
   FileLocks locks_;
   base::Mutex mutex_;
-  std::weak_ptr<Descriptor> index_lock_ GUARDED_BY(mutex_);  // shared by the handles of a -shm
+  int users_ GUARDED_BY(mutex_) = 0;
+  Use use_ GUARDED_BY(mutex_);
+  Descriptor index_lock_ GUARDED_BY(mutex_);
 };
 
 // `folder`: open for reading. `hides`: which names a listing leaves out.

@@ -69,6 +69,21 @@ def local_wal_file_has_one_launcher(workspace):
         assert ask(program, "one(connect('data/local'), 'SELECT x FROM t')").startswith("SQLITE_") and "in use outside" in machine.log()
 
 
+def nothing_seems_shared_with_other_launchers(workspace):
+    """A mapping or a pipe of one mount reaches no other. Readers, and a launcher's own processes, are no obstacle."""
+    maps = "import mmap; file = open('data/shared', 'r+b', 0); view = mmap.mmap(file.fileno(), 3)"
+    with machines(workspace, 1) as (_, (machine,)):
+        first, second = (start_python(machine, db="data/*.db") for _ in range(2))
+        assert ask(first, "open('data/shared', 'w').write('abc')") == "3"
+        with open(machine.path("data/shared")):
+            assert ask(first, maps) == ask(first, maps) == "ok"
+        assert ask(second, maps) == "No such device"
+        assert ask(first, "view[:] = b'new'; view.flush()") == "ok" and ask(second, "file.read()") == "b'new'"
+        os.mkfifo(machine.path("data/pipe"))
+        assert ask(first, "os.path.exists('data/pipe')") == "True" and "reaches no process outside the launcher" in machine.log()
+        assert finish(first) == finish(second) == 0
+
+
 def template_is_imported_or_refused(workspace):
     program = PYTHON, "-c", ("import shutil, sqlite3, sys; shutil.copy('template', sys.argv[1]); "
                              "sqlite3.connect(sys.argv[1]).executescript('UPDATE t SET x = 8')")
@@ -96,5 +111,5 @@ def files_have_the_rights_of_their_user(workspace):
 
 SCENES = scenes(*prepared(need_mount, other_files_stay_local),
                 slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
-                              files_have_the_rights_of_their_user),
+                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user),
                 memory=True)

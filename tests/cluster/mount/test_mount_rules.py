@@ -79,6 +79,7 @@ def no_reader_stays_stale(workspace):
         for pragmas in (["journal_mode = DELETE", "locking_mode = EXCLUSIVE"], ["user_version", "locking_mode = EXCLUSIVE", "journal_mode = DELETE"]):
             assert ask(program, f"db = connect(); [one(db, 'PRAGMA ' + each) for each in {pragmas}]") == "ok"
             assert ask(program, "one(db, 'SELECT x FROM t')").startswith("SQLITE_IOERR")
+        assert ask(program, "one(db := connect(), 'PRAGMA journal_mode = DELETE'), one(db, 'PRAGMA journal_mode')") == "('delete', 'delete')"
         innocent, creator = start_python(machine, db="a.db"), start_python(machine, db="b.db")
         assert ask(innocent, "db = connect('a.db'); db.execute('PRAGMA journal_mode = PERSIST'); "
                              "cursor = db.execute('SELECT count(*) FROM sqlite_master UNION ALL VALUES (1), (2)'); "
