@@ -114,7 +114,9 @@ class MountProcess {
     if (::chdir(point.c_str()) != 0) return base::make_error(base::Code::kIo, point + ": " + std::strerror(errno));
     HQL_ASSIGN(host, open_attached_host(settings_.data_dir));
     host_ = std::move(host);
-    HQL_TRY(serve_files(mounts_.device()));
+    const bool has_folder =
+        std::any_of(covers_.begin(), covers_.end(), [](const Cover& each) { return each.is_folder; });
+    HQL_TRY(serve_files(mounts_.device(), has_folder ? Syncs::kYes : Syncs::kNo));
     watch_.emplace(settings_);
     for (const Cover& cover : covers_) HQL_TRY(mount(cover));
     return {};

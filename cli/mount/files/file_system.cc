@@ -316,7 +316,6 @@ fuse_lowlevel_ops operations() {
     on_handle(request, file, [file](Handle& handle, const Requester&) { return handle.flush(file->lock_owner); });
   };
   all.release = all.releasedir = on_release;
-  all.fsync = all.fsyncdir = on_sync;
   all.readdir = on_readdir;
   all.statfs = on_statfs;
   all.access = on_access;
@@ -335,9 +334,10 @@ fuse_lowlevel_ops operations() {
 
 }  // namespace
 
-base::Status serve_files(int device) {
+base::Status serve_files(int device, Syncs syncs) {
   if (libfuse() == nullptr) return base::make_error(base::Code::kNotFound, why_no_libfuse());
-  const fuse_lowlevel_ops all = operations();
+  fuse_lowlevel_ops all = operations();
+  if (syncs == Syncs::kYes) all.fsync = all.fsyncdir = on_sync;
   std::string name = "hiqlite";
   std::array<char*, 2> words{name.data(), nullptr};
   static fuse_args arguments{};  // the library leaves memory in it

@@ -10,11 +10,14 @@
 
 namespace cli::mount {
 
+// Only files on disk need fsync(). Without them the kernel answers it, which saves two requests in each commit.
+enum class Syncs : std::uint8_t { kNo, kYes };
+
 // What is missing, and the remedy. Empty: libfuse3 is loaded.
 std::string why_no_libfuse();
 
 // Answers the requests of `device`, a mounted /dev/fuse, on threads of its own until the process ends. They inherit the mounts of the caller.
-base::Status serve_files(int device);
+base::Status serve_files(int device, Syncs syncs);
 
 // The name by which the calling thread finds `node` in the root, once. Null withdraws the offer.
 std::string offer(const SharedNode& node);

@@ -7,7 +7,7 @@ std::string why_no_libfuse() {
   return "this hiqlite was built without libfuse3; install the package libfuse3-dev or fuse3-devel, and build it again";
 }
 
-base::Status serve_files(int) { return base::make_error(base::Code::kRefused, why_no_libfuse()); }
+base::Status serve_files(int, Syncs) { return base::make_error(base::Code::kRefused, why_no_libfuse()); }
 
 std::string offer(const SharedNode&) { return {}; }
 void store_in_cache(const Node&, std::size_t, base::ByteView) {}
