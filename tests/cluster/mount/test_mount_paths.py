@@ -136,7 +136,8 @@ def locks_exclude_other_launchers(workspace):
         machine.sql("CREATE TABLE t(x)")
         program = start_python(machine)
         assert ask(program, "import fcntl, signal, subprocess; file = open('app.db', 'r+b'); fcntl.flock(file, fcntl.LOCK_EX)") == "ok"
-        machine.run("flock", "-w", "0.1", "app.db", "true", options=MOUNT, code=1)
+        # The thread sanitizer would hold back the signal that ends the wait.
+        machine.run("env", "-u", "LD_PRELOAD", "flock", "-w", "0.1", "app.db", "true", options=MOUNT, code=1)
         machine.call("flock", "-n", "app.db", "true", code=1)
         waiter = machine.start("flock", "app.db", "echo", "turn", options=MOUNT)
         assert ask(program, "fcntl.flock(file, fcntl.LOCK_UN)") == "ok" and waiter.stdout.readline() == "turn\n"
@@ -205,8 +206,8 @@ def unknown_database_is_not_empty(workspace):
         assert read_plain(cluster.servers[0].file("app.db"), "SELECT x FROM t") == ["1"]
 
 
-SCENES = scenes(*prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path),
-                slow=prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot,
-                              unknown_database_is_not_empty, copy_has_the_size_that_was_asked, locks_exclude_other_launchers,
-                              launchers_share_the_names_of_the_wal, confined_programs_find_their_file),
-                memory=True, threads=True)
+SHORT = prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path)
+SLOW = prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot, unknown_database_is_not_empty,
+                copy_has_the_size_that_was_asked, locks_exclude_other_launchers, launchers_share_the_names_of_the_wal)
+# The thread sanitizer starts a thread, and a process with threads gets no user namespace.
+SCENES = scenes(*SHORT, slow=SLOW + prepared(need_mount, confined_programs_find_their_file), memory=True, threads=SHORT + SLOW)
