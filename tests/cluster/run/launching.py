@@ -38,7 +38,8 @@ def children_of(pid):
 def descendant(pid, name):
     """The first process of this name below `pid`, or None."""
     for child in children_of(pid):
-        if found := child if read_proc(f"/proc/{child}/comm").strip() == name else descendant(child, name):
+        below = descendant(child, name)  # first: a process may take the name now, and its fork has that name until the exec
+        if found := child if read_proc(f"/proc/{child}/comm").strip() == name else below:
             return found
     return None
 
