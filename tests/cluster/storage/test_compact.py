@@ -24,6 +24,11 @@ def stored(leader):
     return last
 
 
+def last_in_the_bucket(s3):
+    """From the names of the log's files, FIRST-LAST.zst. Nodes write entries of their own, so it need not be that of a statement."""
+    return max(int(key.removesuffix(".zst").rpartition("-")[2]) for key in s3.keys("log/"))
+
+
 def beside_continuous_backup(workspace):
     s3, refused = S3(workspace), set()
     way = Way(s3, lambda request: FORBIDDEN if request.method in refused else None)
@@ -33,15 +38,15 @@ def beside_continuous_backup(workspace):
     address = api(leader)
     execute(address, "CREATE TABLE t(x)")
     wait_until(lambda: leader.status()["backup"]["last"], "the automatic backup")
-    in_the_bucket = execute(address, "INSERT INTO t VALUES (1)")
+    first = execute(address, "INSERT INTO t VALUES (1)")
     stored(leader)
 
     refused.add("PUT")
-    for value in (2, 3):
-        execute(address, f"INSERT INTO t VALUES ({value})")
+    second, third = (execute(address, f"INSERT INTO t VALUES ({value})") for value in (2, 3))
     cluster.wait_equal()
     for server in cluster.servers:
-        wait_until(lambda server=server: compact(server) == in_the_bucket, "what is stored to go, and no more")
+        wait_until(lambda server=server: compact(server) == last_in_the_bucket(s3), "what is stored to go, and no more")
+    assert first <= last_in_the_bucket(s3) < second
 
     refused.add("GET")
     failed = follower.execute("SELECT hql_compact()", check=False)
@@ -49,9 +54,9 @@ def beside_continuous_backup(workspace):
 
     refused.clear()
     last = stored(leader)
-    wait_until(lambda: compact(follower) == last, "the rest to go")
+    wait_until(lambda: compact(follower) >= last, "the rest to go")
     path = os.path.join(workspace.path, "restored.db")
-    follower.run("restore", "-o", path, "--index", str(last - 1))
+    follower.run("restore", "-o", path, "--index", str(third - 1))
     assert read_plain(path, "SELECT x FROM t") == ["1", "2"]
     cluster.stop()
 
