@@ -125,6 +125,7 @@ def killed_writer_ends_without_a_quorum(workspace):
 
 
 def full_disk_is_reported(workspace):
+    """A node gives back its spare room when the disk is full. So the later rows are larger than all that the ballast leaves."""
     fills = """
 import os, sqlite3
 db = sqlite3.connect("app.db", isolation_level=None)
@@ -136,12 +137,14 @@ try:
         db.execute("INSERT INTO t(x) VALUES (randomblob(900000))")
 except sqlite3.OperationalError as error:
     print(error.sqlite_errorname)
+db.execute("PRAGMA cache_size = -100000")  # nothing is written before the commit
 for _ in range(2):
-    db.execute("INSERT INTO t(x) VALUES (randomblob(900000)), (1), (2) RETURNING id").close()
+    db.execute("INSERT INTO t(x) VALUES (randomblob(?)), (1), (2) RETURNING id", [70 * 2**20 - os.path.getsize("volume/ballast")]).close()
+print(db.execute("SELECT count(*) FROM t WHERE x = 1").fetchone()[0])
 """
     volume = "unshare", "-rm", "sh", "-ec", 'rm -f app.db; mkdir -p volume; mount -t tmpfs -o size=70m,mode=700 none volume; exec "$@"', "sh"
     with Machine(workspace) as machine:
-        for action, code, printed, count in ("exit", 0, "SQLITE_FULL\n", 3), ("strict", LOST_WRITE_STATUS, "", 1):
+        for action, code, printed, count in ("exit", 0, "SQLITE_FULL\n0\n", 3), ("strict", LOST_WRITE_STATUS, "", 1):
             done = machine.call(*volume, HIQLITE, "run", "-c", "{}", "--data-dir", "volume/node", "--db", "app.db", "--mount", "--lost-write", action,
                                 "--", PYTHON, "-c", fills, code=code)
             assert (done.stdout, done.stderr.count("app.db: the disk is full")) == (printed, count), done
