@@ -26,7 +26,7 @@ def stored(leader):
 
 def last_in_the_bucket(s3):
     """From the names of the log's files, FIRST-LAST.zst. Nodes write entries of their own, so it need not be that of a statement."""
-    return max(int(key.removesuffix(".zst").rpartition("-")[2]) for key in s3.keys("log/"))
+    return max(int(key.removesuffix(".zst").rpartition("-")[2]) for key in s3.keys("log/") if key.endswith(".zst"))
 
 
 def beside_continuous_backup(workspace):
@@ -54,7 +54,7 @@ def beside_continuous_backup(workspace):
 
     refused.clear()
     last = stored(leader)
-    wait_until(lambda: compact(follower) >= last, "the rest to go")
+    wait_until(lambda: compact(follower) == last_in_the_bucket(s3) >= last, "the rest to go")
     path = os.path.join(workspace.path, "restored.db")
     follower.run("restore", "-o", path, "--index", str(third - 1))
     assert read_plain(path, "SELECT x FROM t") == ["1", "2"]
