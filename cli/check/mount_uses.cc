@@ -249,6 +249,15 @@ void MountUses::note_own_use(int fd, const char* why) {
   refuse(path, why);
 }
 
+// SQLite reads a database that it cannot map.
+void MountUses::note_shared_mapping(int fd) {
+  note_own_use(fd, kMaps);
+  const std::string path = file_of(fd);
+  const auto is_of_file = [&](const Connection* each) { return each->path == path; };
+  if (!path.ends_with("-shm") && std::ranges::none_of(connections_of_process(), is_of_file))
+    remember(specials_, std::pair(path, "makes a shared mapping of "));
+}
+
 void MountUses::note_removal(const std::string& path) {
   if (has_content(path)) refuse(path, kRemoves);
 }
@@ -344,7 +353,7 @@ void MountUses::note(pid_t thread, const TracedCall& call) {
       return;
     case SYS_mmap:
       if ((arguments[3] & (MAP_SHARED | MAP_ANONYMOUS)) == MAP_SHARED)
-        note_own_use(static_cast<int>(arguments[4]), kMaps);
+        note_shared_mapping(static_cast<int>(arguments[4]));
       return;
     case SYS_mknodat:
       return remember(specials_, std::pair(path_at(arguments[0], arguments[1]), "creates the pipe "));

@@ -77,7 +77,7 @@ class PlainNode::FileHandle final : public Handle {
   }
 
   // Without the cache, the kernel refuses a shared mapping.
-  [[nodiscard]] bool is_cached() const override { return use_.is_index || !use_.has_writer_outside; }
+  [[nodiscard]] bool is_cached() const override { return use_.is_index || use_.allows_shared_mapping; }
 
   int read(std::int64_t offset, base::Bytes& out) override {
     const ssize_t size = ::pread(file_.get(), out.data(), out.size(), offset);
@@ -130,11 +130,10 @@ class PlainNode::FileHandle final : public Handle {
   Descriptor file_;
 };
 
-PlainNode::PlainNode(Descriptor file, ino_t number)
-    : file_(std::move(file)),
-      number_(number),
-      locks_([this](int flags) { return Descriptor(::open(path_of(file_).c_str(), flags | O_NONBLOCK | O_CLOEXEC)); }) {
-}
+PlainNode::PlainNode(Descriptor file, ino_t number, bool allows_shared_mapping)
+    : file_(std::move(file)), number_(number), allows_shared_mapping_(allows_shared_mapping), locks_([this](int flags) {
+        return Descriptor(::open(path_of(file_).c_str(), flags | O_NONBLOCK | O_CLOEXEC));
+      }) {}
 
 std::string PlainNode::path() const {
   std::error_code gone;
@@ -182,7 +181,8 @@ int PlainNode::read_link(std::string& target) {
 
 int PlainNode::begin_use(Origin origin, Use& use) {
   const base::MutexLock lock(mutex_);
-  if (users_ == 0) use_ = {origin == Origin::kFound && has_writer(file_), path().ends_with("-shm")};
+  if (users_ == 0)
+    use_ = {allows_shared_mapping_ && (origin == Origin::kCreated || !has_writer(file_)), path().ends_with("-shm")};
   if (users_ == 0 && use_.is_index) {
     Descriptor index(::open(path_of(file_).c_str(), O_RDWR | O_CLOEXEC));
     struct flock range {};

@@ -19,8 +19,8 @@ int call_as(const Requester& requester, Call call) {
 
 class PlainNode : public Node {
  public:
-  // `file`: opened with O_PATH. `number`: its inode number on the mount.
-  PlainNode(Descriptor file, ino_t number);
+  // `file`: opened with O_PATH. `number`: its inode number on the mount. A -shm can be mapped in any case.
+  PlainNode(Descriptor file, ino_t number, bool allows_shared_mapping = false);
 
   int stat(const Requester& requester, struct stat& info) override;
   int change(const Requester& requester, const Change& change) override;
@@ -42,7 +42,7 @@ class PlainNode : public Node {
 
   // A mapping of the mount shares no memory with one of the file on disk. The first open decides what follows from that.
   struct Use {
-    bool has_writer_outside = false;
+    bool allows_shared_mapping = false;
     bool is_index = false;  // a -shm
   };
   enum class Origin : std::uint8_t { kFound, kCreated };
@@ -54,6 +54,7 @@ class PlainNode : public Node {
 
   const Descriptor file_;
   const ino_t number_;
+  const bool allows_shared_mapping_;
   FileLocks locks_;
   base::Mutex mutex_;
   int users_ GUARDED_BY(mutex_) = 0;

@@ -41,8 +41,9 @@ def other_files_stay_local(workspace):
             assert ask(program, f"os.fstat(fd).st_size, os.pread(fd, 2, 0), len(open('{name}').read())") == f"({size}, b'xx', {size})"
             assert machine.text(name) == "x" * size
             machine.call("flock", "-n", name, "true", code=1)
-        assert ask(program, "file = open('mapped', 'w+b'); file.truncate(3); "
-                            "view = mmap.mmap(file.fileno(), 3); view[:] = b'abc'; view.flush()") == "ok"
+        assert ask(program, "file = open('mapped', 'w+b', 0); file.write(b'abc')") == "ok"
+        assert ask(program, "mmap.mmap(file.fileno(), 3, mmap.MAP_PRIVATE)[:]") == "b'abc'"
+        assert ask(program, "os.system('cp /bin/echo echo && ./echo ran >out && cp out copied')") == "0" and machine.text("copied") == "ran\n"
         assert ask(program, "os.umask(0); os.mkdir('folder', 0o777); os.link('mapped', 'folder/hard'); os.symlink('hard', 'folder/soft')") == "ok"
         assert ask(program, "os.utime('mapped', (1, 2)); os.rename('folder', 'moved'); os.remove('lock')") == "ok"
         assert machine.text("moved/soft") == "abc" and os.stat(machine.path("moved")).st_mode & 0o777 == 0o777
@@ -70,15 +71,15 @@ def local_wal_file_has_one_launcher(workspace):
 
 
 def nothing_seems_shared_with_other_launchers(workspace):
-    """A mapping or a pipe of one mount reaches no other. Readers, and a launcher's own processes, are no obstacle."""
+    """A shared mapping or a pipe of the mount reaches no process outside. The mapping would overwrite the writes of a later one."""
     maps = "import mmap; file = open('data/shared', 'r+b', 0); view = mmap.mmap(file.fileno(), 3)"
     with machines(workspace, 1) as (_, (machine,)):
         first, second = (start_python(machine, db="data/*.db") for _ in range(2))
         assert ask(first, "open('data/shared', 'w').write('abc')") == "3"
-        with open(machine.path("data/shared")):
-            assert ask(first, maps) == ask(first, maps) == "ok"
-        assert ask(second, maps) == "No such device"
-        assert ask(first, "view[:] = b'new'; view.flush()") == "ok" and ask(second, "file.read()") == "b'new'"
+        assert ask(first, maps) == ask(second, maps) == "No such device"
+        assert ask(first, "file.write(b'new')") == "3" and ask(second, "file.read()") == "b'new'"
+        machine.write("data/shared", "out")
+        assert ask(first, "os.pwrite(file.fileno(), b'c', 0)") == "1" and machine.text("data/shared") == "cut"
         os.mkfifo(machine.path("data/pipe"))
         assert ask(first, "os.path.exists('data/pipe')") == "True" and "reaches no process outside the launcher" in machine.log()
         assert finish(first) == finish(second) == 0

@@ -196,6 +196,7 @@ def what_the_mount_refuses(workspace):
                "    db = sqlite3.connect('file:' + name, uri=True); db.executescript(script); return db\n")
     read, write, exclusive = "sql('SELECT * FROM t')", "UPDATE t SET x = x + 1", "PRAGMA locking_mode = EXCLUSIVE"
     single, folder = ["--db", "data/app.db"], ["--db", "data/*.db"]
+    maps = "shutil.copy('/bin/true', 'data/store'); mmap.mmap(os.open('data/store', os.O_RDWR), 0"
     refused = [
         (single, f"sql('{exclusive};{write}').close()", "EXCLUSIVE"),
         (single, f"db = sql('PRAGMA journal_mode = DELETE;{exclusive};SELECT * FROM t')", "EXCLUSIVE"),
@@ -212,6 +213,7 @@ def what_the_mount_refuses(workspace):
         (single, "sql('PRAGMA page_size = 512;VACUUM')", "page size"),
         (["--db", "site/app.db"], "os.system('mkdir site') == 0 or exit(1)", "If an installer wants to create it"),
         (folder, f"{read}; shutil.copy('data/app.db', 'data/copy.db')", "Give --import"),
+        (folder, f"{read}; {maps})", "makes a shared mapping of"),
         (folder, f"{read}; os.mkfifo('data/pipe')", "creates the pipe"),
         (folder, f"{read}; os.system('tar --one-file-system -cf /dev/null .')", "would leave it out"),
         (["--db", "data/new.db"], "shutil.copy('template', 'data/new.db'); sql('SELECT * FROM t', 'data/new.db')", "adopt it with --import"),
@@ -221,6 +223,9 @@ def what_the_mount_refuses(workspace):
         (folder, f"{read}; socket.socket(socket.AF_UNIX).bind('data/socket')", "creates the socket"),
     ]
     served = [
+        (single, f"{read}; {maps})"),
+        (folder, f"{read}; {maps}, mmap.MAP_PRIVATE); "
+                 "sql('PRAGMA journal_mode = WAL;PRAGMA mmap_size = 99999;CREATE TABLE t(x);PRAGMA wal_checkpoint;SELECT * FROM t', 'data/local')"),
         (single, f"sql('ATTACH \"template\" AS o;BEGIN;{write};DELETE FROM o.t;COMMIT'); os.system('tar --one-file-system -cf /dev/null .')"),
         (["--db", "site/app.db"], "os.makedirs('site', exist_ok=True); sql('VACUUM', 'site/app.db')"),
         (folder, f"{read}; os.system('tar -cf all.tar data; tar -xf all.tar -O >/dev/null; mv all.tar data')"),
