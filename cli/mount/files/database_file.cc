@@ -56,10 +56,22 @@ void DatabaseFile::fill(const Requester& requester, const Extent& extent, ino_t 
       info.st_mtim = {extent.changed_at / base::kSecond, extent.changed_at % base::kSecond * 1000};
 }
 
+// The thread may have waited for a process that it has started meanwhile.
+bool DatabaseFile::is_current(const LastStat& last) const {
+  return base::now() < last.at + kStatToOpenMax && writer_opened_at_ < last.at;
+}
+
 Extent DatabaseFile::stat_path(pid_t thread, ino_t& inode) {
   LocalView::SharedSnapshot snapshot = local.take(LocalView::Patience::kBrief);
   const Extent extent = Extent::of(snapshot);
   const base::MutexLock lock(mutex_);
+  // PHP's fopen() calls lstat(), and the program then reads as many bytes as filesize() gave before.
+  if (const auto found = stats_.find(thread); found != stats_.end()) {
+    LastStat& last = found->second;
+    if (last.snapshot != nullptr && last.size != extent.size && is_current(last) &&
+        !std::exchange(last.is_repeated, true) && !is_in_stat(thread))
+      return Extent::of(last.snapshot);
+  }
   if (const auto last = stats_.extract(thread); last && last.mapped().own_number != 0) inode = last.mapped().own_number;
   std::ptrdiff_t kept = 0;
   for (const auto& [other, last] : stats_) {
@@ -104,8 +116,7 @@ bool DatabaseFile::add(const std::shared_ptr<DatabaseHandle>& handle, pid_t thre
   opens_[handle.get()] = {handle, process, is_free};
   auto last = stats_.extract(thread);
   if (!last) return is_free;
-  // The thread may have waited for a process that it has started meanwhile.
-  const bool is_of_open = base::now() < last.mapped().at + kStatToOpenMax && writer_opened_at_ < last.mapped().at;
+  const bool is_of_open = is_current(last.mapped());
   lock.unlock();
   handle->connection().copy().follow_stat(last.mapped().size, is_of_open ? last.mapped().snapshot : nullptr);
   return is_free;

@@ -61,12 +61,15 @@ class DatabaseFile {
     std::int64_t size = 0;
     LocalView::SharedSnapshot snapshot = {};
     ino_t own_number = 0;
+    bool is_repeated = false;  // by an lstat()
   };
   struct Open {
     std::weak_ptr<DatabaseHandle> handle;
     pid_t process = 0;
     bool has_usual_number = false;
   };
+
+  bool is_current(const LastStat& last) const REQUIRES(mutex_);
 
   base::Mutex mutex_;
   std::map<pid_t, LastStat> stats_ GUARDED_BY(mutex_);  // by thread

@@ -127,6 +127,13 @@ def copy_has_the_size_that_was_asked(workspace):
             assert ask(program, steps) == "ok", steps
             count = int(ask(program, "one(db, 'SELECT count(*) FROM t')")) - missing
             assert machine.call("sqlite3", "copy.db", "PRAGMA integrity_check; SELECT count(*) FROM t").stdout.split() == ["ok", str(count)], steps
+        # As PHP's filesize() and fopen(). After a slow commit, the size is too old, and the copy fails.
+        php = f"{size}; {in_thread}; os.lstat('app.db'); file = open('app.db', 'rb', 0); {save}(file.read(size)); file.close()"
+        answer = ask(program, php)
+        assert answer in ("ok", "Stale file handle")
+        assert answer != "ok" or machine.call("sqlite3", "copy.db", "PRAGMA integrity_check").stdout == "ok\n"
+        for commit, newer in (in_thread, "os.stat('app.db')"), (in_thread, "os.lstat('app.db') and os.lstat('app.db')"), (child, "os.lstat('app.db')"):
+            assert ask(program, f"{size}; {commit}; assert ({newer}).st_size > size") == "ok", (commit, newer)
         assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(size); file.close()") == "Stale file handle"
         assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(512); file.close()") == "ok"
 
