@@ -253,8 +253,9 @@ void MountUses::note_own_use(int fd, const char* why) {
 void MountUses::note_shared_mapping(int fd) {
   note_own_use(fd, kMaps);
   const std::string path = file_of(fd);
+  const std::vector<Connection*> all = connections_of_process();
   const auto is_of_file = [&](const Connection* each) { return each->path == path; };
-  if (!path.ends_with("-shm") && std::ranges::none_of(connections_of_process(), is_of_file))
+  if (!path.ends_with("-shm") && std::none_of(all.begin(), all.end(), is_of_file))
     remember(specials_, std::pair(path, "makes a shared mapping of "));
 }
 

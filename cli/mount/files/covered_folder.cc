@@ -290,7 +290,8 @@ std::shared_ptr<PlainNode> CoveredFolders::node_for(Descriptor file) {
   std::weak_ptr<PlainNode>& known = nodes_[{info.st_dev, info.st_ino}];
   if (std::shared_ptr<PlainNode> node = known.lock()) return node;
   // The write-back of a shared mapping would overwrite what a process outside has written to that page.
-  const bool has_pattern = std::ranges::any_of(files_.settings.paths, &MappedPath::is_pattern);
+  const auto& paths = files_.settings.paths;
+  const bool has_pattern = std::any_of(paths.begin(), paths.end(), [](const auto& each) { return each.is_pattern(); });
   std::shared_ptr<PlainNode> node = S_ISDIR(info.st_mode)
                                         ? std::make_shared<FolderNode>(*this, std::move(file), number)
                                         : std::make_shared<PlainNode>(std::move(file), number, !has_pattern);

@@ -132,7 +132,8 @@ def copy_has_the_size_that_was_asked(workspace):
         answer = ask(program, php)
         assert answer in ("ok", "Stale file handle")
         assert answer != "ok" or machine.call("sqlite3", "copy.db", "PRAGMA integrity_check").stdout == "ok\n"
-        for commit, newer in (in_thread, "os.stat('app.db')"), (in_thread, "os.lstat('app.db') and os.lstat('app.db')"), (child, "os.lstat('app.db')"):
+        for commit, newer in ((in_thread, "os.stat('app.db')"), (in_thread, "os.lstat('app.db') and os.lstat('app.db')"),
+                              (child, "os.lstat('app.db')")):
             assert ask(program, f"{size}; {commit}; assert ({newer}).st_size > size") == "ok", (commit, newer)
         assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(size); file.close()") == "Stale file handle"
         assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(512); file.close()") == "ok"
