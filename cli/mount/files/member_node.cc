@@ -119,11 +119,14 @@ class MemberNode final : public DatabaseNode {
   }
 
   // The launcher moves the file away, or kills the program. The kernel then looks the name up again.
+  // The wait must not open the file: the import would take that for another user.
   int await_import(const Requester& requester) {
     struct stat ours {};
     ::fstat(plain_->file().get(), &ours);
     for (struct stat found{}; !is_dying(requester.thread); vfs::pause_for(kImportLook))
-      if (::lstat(place_->path().c_str(), &found) != 0 || found.st_ino != ours.st_ino || !is_template()) break;
+      if (::lstat(place_->path().c_str(), &found) != 0 || found.st_ino != ours.st_ino ||
+          !has_whole_pages(place_->path()))
+        break;
     return ESTALE;
   }
 
