@@ -413,6 +413,16 @@ std::string MountUses::objection_to_folder(const std::string& folder) const {
   return skips_folder_ ? kSkips : "";
 }
 
+std::string MountUses::objection_to_unwritable(const std::string& folder) const {
+  const auto subfolder_of = [&folder](const std::string& path) {
+    return is_within(path, folder) ? path.substr(0, path.find('/', folder.size() + 1)) : "";
+  };
+  for (const auto& [from, to] : moves_)
+    if (subfolder_of(from) != subfolder_of(to))
+      return ("renames or links a file from " + from).append(" to ").append(to).append("; make that folder writable");
+  return skips_folder_ ? kSkips : "";
+}
+
 std::string MountUses::objection_to_user_namespace() const {
   return low_port_ == 0 ? "" : "listens on port " + std::to_string(low_port_) + "; give the launcher CAP_SYS_ADMIN too";
 }

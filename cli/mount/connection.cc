@@ -188,7 +188,11 @@ int Connection::read_database(std::int64_t offset, base::Bytes& out) {
     provide(Need::kNothing);  // it only locks as SQLite does, for a copy
     return copy_.read(offset, out);
   }
-  if (mode_ == Mode::kLeavingWal) provide(Need::kNothing), wal_.use_plain_busy();
+  if (mode_ == Mode::kLeavingWal) {
+    provide(Need::kNothing);
+    wal_.use_plain_busy();
+    has_asked_for_journal_ = true;
+  }
   // PRAGMA journal_mode reads only page 1, and then unlocks.
   if (mode_ == Mode::kLeavingWal ? offset >= std::int64_t{kPageSizeMin} : mode_ == Mode::kWal && !wal_.has_read_lock())
     return database_.tell(kNeedsUsualLocks), kIoError;

@@ -15,6 +15,7 @@ using Patience = LocalView::Patience;
 
 constexpr base::Micros kUnreadMax = 30 * base::kSecond;
 constexpr base::Micros kUnreadBySqliteMax = 2 * base::kSecond;  // an idle connection of a pool
+constexpr std::size_t kToldSizesMax = 64;
 constexpr std::size_t kHeaderSize = 100;
 constexpr std::size_t kVersionsAt = 18;  // two bytes. 1: rollback journal, 2: WAL
 // Enough for SQLite to open its WAL, and never a valid page.
@@ -22,9 +23,9 @@ constexpr std::string_view kWalHeader{"SQLite format 3\0\x10\0\2\2", 20};
 
 }  // namespace
 
-void FileCopy::follow_stat(std::int64_t size, LocalView::SharedSnapshot snapshot) {
+void FileCopy::follow_stats(ToldSizes sizes, LocalView::SharedSnapshot snapshot) {
   const base::MutexLock lock(mutex_);
-  told_size_ = size;
+  told_ = std::move(sizes);
   is_of_stat_ = snapshot != nullptr;
   snapshot_ = std::move(snapshot);
   expires_at_ = base::now() + kUnreadMax;
@@ -38,7 +39,7 @@ Extent FileCopy::extent() {
   if (!std::exchange(is_of_stat_, false) || (now != nullptr && now->size == snapshot_->size))
     snapshot_ = std::move(now);
   expires_at_ = base::now() + kUnreadMax;
-  if (told_size_ == 0 && snapshot_ != nullptr) told_size_ = snapshot_->size;
+  if (snapshot_ != nullptr && told_.to_opener.size() < kToldSizesMax) told_.to_opener.insert(snapshot_->size);
   return Extent::of(snapshot_);
 }
 
@@ -71,10 +72,30 @@ int FileCopy::read(std::int64_t offset, base::Bytes& out) {
   }
   is_chosen_ = true;
   if (const int error = snapshot_->read(offset, out); error != 0) return error;
-  if (offset <= read_until_) read_until_ = std::max(read_until_, offset + std::ssize(out));
-  // A SQLite without locks would open a WAL on disk, and commit to it.
-  if (may_be_sqlite_ && offset == 0 && out.size() > kHeaderSize) out[kVersionsAt] = out[kVersionsAt + 1] = std::byte{1};
+  // A SQLite without locks would open a WAL on disk, and commit to it. It makes no copy.
+  if (may_be_sqlite_ && offset == 0 && out.size() > kHeaderSize) {
+    out[kVersionsAt] = out[kVersionsAt + 1] = std::byte{1};
+    told_ = {};
+  }
+  note_read(offset, out);
   return 0;
+}
+
+// A buffered reader passes the size that it wants. But its first read may be one for the header alone.
+void FileCopy::note_read(std::int64_t offset, base::Bytes& out) {
+  is_at_told_size_ = false;
+  if (offset > read_until_) {  // as the kernel's reads ahead, whose order says nothing
+    told_ = {};
+    return;
+  }
+  const std::int64_t end = offset + std::ssize(out);
+  const auto next = told_.to_opener.upper_bound(offset);
+  const bool passes = offset != 0 && next != told_.to_opener.end() && *next < end;
+  is_at_told_size_ = passes || told_.to_opener.contains(end) || told_.to_others.contains(end);
+  // With the rest of the file in its buffer, it would look like a reader of the whole file.
+  if (passes && end == snapshot_->size && end - offset <= kBufferMax)
+    out.resize(static_cast<std::size_t>(*next - offset));
+  read_until_ = std::max(read_until_, offset + std::ssize(out));
 }
 
 // SQLite reads the page again behind the open. If that has not reached the mount, SQLite would commit to a WAL on disk.
@@ -97,18 +118,17 @@ int FileCopy::read_first_page(base::Bytes& out) {
 void FileCopy::restart() {
   const base::MutexLock lock(mutex_);
   snapshot_.reset();
-  is_chosen_ = is_of_stat_ = may_be_sqlite_ = false;
+  is_chosen_ = is_of_stat_ = may_be_sqlite_ = is_at_told_size_ = false;
   begun_version_ = 0;
-  told_size_ = read_until_ = 0;
+  read_until_ = 0;
 }
 
-int FileCopy::check_complete() {
+FileCopy::Outcome FileCopy::outcome() {
   const base::MutexLock lock(mutex_);
-  if (!is_chosen_ || told_size_ == 0 || read_until_ < told_size_ || read_until_ >= snapshot_->size) return 0;
-  database_.tell(
-      "the program has read only as many bytes as the file had before a commit, so its copy is malformed; it must "
-      "read to the end, or ask for the size of the open file");
-  return ESTALE;
+  if (!is_chosen_) return Outcome::kNoCopy;
+  return read_until_ >= snapshot_->size ? Outcome::kComplete
+         : is_at_told_size_             ? Outcome::kMalformed
+                                        : Outcome::kNoCopy;
 }
 
 // A read may wait for the cluster.

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstdint>
+#include <set>
 
 #include "base/mutex.h"
 #include "cli/mount/local_view.h"
@@ -26,12 +27,21 @@ inline bool is_read_of_counters(std::int64_t offset, const base::Bytes& out) {
   return offset == 24 && out.size() == 16;
 }
 
+// Of a buffered file, in the usual languages.
+inline constexpr std::int64_t kBufferMax = 8192;
+
+// The sizes that stat() has given for the file.
+struct ToldSizes {
+  std::set<std::int64_t> to_opener;
+  std::set<std::int64_t> to_others;  // such as another thread of a pool
+};
+
 class FileCopy {
  public:
   FileCopy(MountedDatabase& database, LocalView& local) : database_(database), local_(local) {}
 
-  // The opener has just asked for the size of the path. `snapshot`: null if it must not be read any more.
-  void follow_stat(std::int64_t size, LocalView::SharedSnapshot snapshot);
+  // `snapshot`: of the opener's stat() right before the open, or null.
+  void follow_stats(ToldSizes sizes, LocalView::SharedSnapshot snapshot);
   Extent extent();
   // `out` is zeros, and gets shorter at the end of the file.
   int read(std::int64_t offset, base::Bytes& out);
@@ -39,13 +49,15 @@ class FileCopy {
   int read_first_page(base::Bytes& out);
   // The reader has taken a lock, so what follows must be fresh.
   void restart();
-  // At a close(). It fails if the reader has stopped at a size that the database had outgrown.
-  int check_complete();
+  // kMalformed: the reader has stopped at a size that the database had outgrown.
+  enum class Outcome : std::uint8_t { kNoCopy, kComplete, kMalformed };
+  Outcome outcome();
   // Frees a snapshot that was never read, because that keeps the node's WAL from restarting.
   void tick();
 
  private:
   int choose(std::int64_t offset, LocalView::Patience patience) REQUIRES(mutex_);
+  void note_read(std::int64_t offset, base::Bytes& out) REQUIRES(mutex_);
 
   MountedDatabase& database_;
   LocalView& local_;
@@ -56,8 +68,9 @@ class FileCopy {
   bool is_of_stat_ GUARDED_BY(mutex_) = false;          // and no fstat() has shown it yet
   bool may_be_sqlite_ GUARDED_BY(mutex_) = false;       // it has read the header as sqlite3_open() does
   std::uint64_t begun_version_ GUARDED_BY(mutex_) = 0;  // of the first bytes, while no snapshot is chosen
-  std::int64_t told_size_ GUARDED_BY(mutex_) = 0;       // the least so far; 0: none
-  std::int64_t read_until_ GUARDED_BY(mutex_) = 0;      // without a gap
+  ToldSizes told_ GUARDED_BY(mutex_);
+  std::int64_t read_until_ GUARDED_BY(mutex_) = 0;   // without a gap
+  bool is_at_told_size_ GUARDED_BY(mutex_) = false;  // the last read has reached one
 };
 
 }  // namespace cli::mount

@@ -220,18 +220,26 @@ void MountNamespace::unbind(const Folder& folder, const std::string& name, pid_t
   });
 }
 
-base::Status MountNamespace::cover_folder(const std::string& path, const SharedNode& node, const std::string& spared) {
+base::Result<MountNamespace::Folder> MountNamespace::cover_folder(const std::string& path, const SharedNode& node) {
   const std::filesystem::path place(path);
   HQL_ASSIGN(parent, pin(place.parent_path()));
-  const int real = !spared.starts_with(path + "/")
-                       ? -1
-                       : run_on(*lane_, [&spared] { return ::open(spared.c_str(), O_PATH | O_CLOEXEC); });
+  const int real = run_on(*lane_, [&path] { return ::open(path.c_str(), O_PATH | O_CLOEXEC); });
   if (errno = bind(parent, {{place.filename(), node}}, 0); errno != 0) return cannot_mount(path);
-  return run_on(*lane_, [&]() -> base::Status {
-    const Descriptor source(real);
-    if (real >= 0 && ::mount(name_of(real).c_str(), spared.c_str(), "", MS_BIND | MS_REC, "") != 0)
-      return cannot_mount(spared);
-    return {};
+  return Folder{path, real};
+}
+
+// When the entry is replaced, FUSE gives its name another inode, and the kernel ends the mount. So the target is found first.
+int MountNamespace::uncover(const Folder& folder, const std::string& name) {
+  return run_on(*lane_, [&] {
+    const Descriptor target(::open((folder.path + "/" + name).c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    struct stat info {};
+    if (target.get() < 0 || ::fstat(target.get(), &info) != 0) return errno;
+    if (info.st_dev != files_device_ || S_ISLNK(info.st_mode)) return 0;
+    const Descriptor source(::openat(folder.fd, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
+    return source.get() >= 0 &&
+                   ::mount(name_of(source.get()).c_str(), name_of(target.get()).c_str(), "", MS_BIND | MS_REC, "") == 0
+               ? 0
+               : errno;
   });
 }
 

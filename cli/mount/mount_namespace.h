@@ -58,8 +58,10 @@ class MountNamespace {
   // `thread`: of the program, which must see the change; or 0. Returns 0 or an errno.
   int bind(const Folder& folder, const std::vector<Binding>& bindings, pid_t thread);
   void unbind(const Folder& folder, const std::string& name, pid_t thread);
-  // `spared`: a folder that stays the one on disk, if it is below `path`.
-  base::Status cover_folder(const std::string& path, const SharedNode& node, const std::string& spared);
+  // Returns the folder on disk.
+  base::Result<Folder> cover_folder(const std::string& path, const SharedNode& node);
+  // Shows what is on disk at `name` in a covered folder, with the mounts below it. Returns 0 or an errno.
+  int uncover(const Folder& folder, const std::string& name);
   bool covers(const std::string& path);
   // Of the thread that has entered.
   void change_directory(const std::string& path);

@@ -10,11 +10,12 @@
 #include <sysexits.h>
 
 #include <algorithm>
-#include <array>
 #include <csignal>
 #include <cstring>
 #include <filesystem>
+#include <map>
 #include <utility>
+#include <vector>
 
 #include "base/os/output.h"
 #include "base/os/posix_env.h"
@@ -25,6 +26,7 @@
 #include "cli/mount/files/file_system.h"
 #include "cli/mount/mount_namespace.h"
 #include "cli/mount/mounting.h"
+#include "cli/mount/unwritable_folder.h"
 #include "cli/mount/use_watch.h"
 #include "cli/run/child.h"
 #include "vfs/mapped/placeholder.h"
@@ -49,6 +51,16 @@ base::Result<std::string> make_mount_point(const std::string& data_dir) {
 }
 
 bool is_below(const std::string& path, const std::string& folder) { return (path + "/").starts_with(folder + "/"); }
+
+// On a read-only file system, a writable subfolder is a mount anyway.
+void warn_of_subfolders(const std::string& folder) {
+  if (is_unwritable(folder) && errno == EROFS) return;
+  std::error_code failed;
+  for (std::filesystem::directory_iterator at(folder, failed), end; at != end; at.increment(failed))
+    if (!at->is_symlink(failed) && at->is_directory(failed) && !is_unwritable(at->path()))
+      return say(folder + " is not writable, so each of its subfolders is a mount. A rename into " +
+                 at->path().string() + " or out of it fails; make " + folder + " writable to avoid that");
+}
 
 class MountProcess {
  public:
@@ -75,7 +87,8 @@ class MountProcess {
     }
     bool has_changed = false;
     for (const base::Micros began = base::now();;) {
-      std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {has_changed ? -1 : changes.get(), POLLPRI, 0}}};
+      std::vector<pollfd> waiting{{signals_.get(), POLLIN, 0}, {has_changed ? -1 : changes.get(), POLLPRI, 0}};
+      for (const auto& [place, folder] : unwritable_) waiting.push_back({folder.changes(), POLLIN, 0});
       ::poll(waiting.data(), waiting.size(),
              uncovered_at_ != 0 ? kCopyLookEveryMs
              : has_changed      ? kChangePauseMs
@@ -83,7 +96,7 @@ class MountProcess {
       has_changed = waiting[1].revents != 0;
       const std::optional<Ending> ended = take_signals();
       if (ended ? ended->code == 0 : base::now() >= began + kOpenWithin) warn_if_unused();
-      if (ended) return *ended;
+      if (ended) return ended->code == 0 && has_malformed_copy() ? Ending{1} : *ended;
       HQL_TRY(run_on(*outside_, [this] { return keep_covered(); }));
     }
   }
@@ -97,6 +110,10 @@ class MountProcess {
     bool is_folder = false;
 
     [[nodiscard]] std::string place() const { return mapped.place(); }
+    [[nodiscard]] bool binds_entries() const { return is_folder && !mapped.is_pattern(); }
+    [[nodiscard]] bool serves(const std::string& path) const {
+      return binds_entries() ? path == place() : is_below(path, place());
+    }
   };
 
   // --- outside the program's mounts ---
@@ -135,8 +152,7 @@ class MountProcess {
                                  0644 | vfs::kMountPointBit));
     // A bound file needs room for a -wal beside it.
     const std::string folder = std::filesystem::path(place).parent_path();
-    const bool is_writable = ::faccessat(AT_FDCWD, folder.c_str(), W_OK, AT_EACCESS) == 0;
-    covers_.push_back(is_writable ? Cover{mapped} : Cover{{.given = folder, .path = folder}, true});
+    covers_.push_back(is_unwritable(folder) ? Cover{{.given = folder, .path = folder}, true} : Cover{mapped});
     return {};
   }
 
@@ -144,8 +160,7 @@ class MountProcess {
     std::vector<Cover> all = std::exchange(covers_, {});
     std::stable_sort(all.begin(), all.end(), [](const Cover& a, const Cover& b) { return a.place() < b.place(); });
     for (const Cover& cover : all)
-      if (std::none_of(covers_.begin(), covers_.end(),
-                       [&](const Cover& outer) { return is_below(cover.place(), outer.place()); }))
+      if (std::none_of(covers_.begin(), covers_.end(), [&](const Cover& outer) { return outer.serves(cover.place()); }))
         covers_.push_back(cover);
   }
 
@@ -156,7 +171,17 @@ class MountProcess {
       return base::make_error(base::Code::kRefused,
                               "the mount cannot serve a database in /, which is not writable; give it a folder");
     HQL_ASSIGN(root, folders_->root_at(place));
-    return mounts_.cover_folder(place, root, settings_.data_dir);
+    HQL_ASSIGN(folder, mounts_.cover_folder(place, root));
+    const std::string& data_dir = settings_.data_dir;
+    if (cover.binds_entries()) {
+      warn_of_subfolders(place);
+      unwritable_.erase(place);
+      unwritable_.try_emplace(place, mounts_, std::move(folder), settings_.paths);
+    } else if (data_dir.starts_with(place + "/")) {
+      if (const int error = mounts_.uncover(folder, data_dir.substr(place.size() + 1)); error != 0)
+        return base::make_error(base::Code::kIo, "cannot mount on " + data_dir + ": " + std::strerror(error));
+    }
+    return {};
   }
 
   // Another process can replace or delete the file below a mount, which removes that mount. A deployment puts a copy of the placeholder there.
@@ -165,6 +190,7 @@ class MountProcess {
       ticked_at_ = base::now();
       files_->tick();
     }
+    for (auto& [place, folder] : unwritable_) folder.follow_changes();
     const base::Status covered = cover_copies();
     if (covered) uncovered_at_ = 0;
     if (!covered && uncovered_at_ == 0) uncovered_at_ = base::now();
@@ -210,6 +236,17 @@ class MountProcess {
   }
 
   // --- main thread ---
+  // PHP, among others, ignores the error of close().
+  bool has_malformed_copy() {
+    bool found = false;
+    for (const auto& file : files_->all())
+      if (file->is_last_copy_malformed) {
+        say("the program's last copy of " + file->database.mapped().given + " is malformed, so the exit code is 1");
+        found = true;
+      }
+    return found;
+  }
+
   // A program with a wrong path may end before UseWatch has seen its file.
   void warn_if_unused() {
     if (settings_.is_init || settings_.paths.front().is_pattern() || std::exchange(has_looked_at_use_, true) ||
@@ -245,6 +282,7 @@ class MountProcess {
   MountNamespace mounts_;
   std::unique_ptr<base::ThreadLane> outside_;  // it and the threads that it starts see the files on disk
   std::vector<Cover> covers_;
+  std::map<std::string, UnwritableFolder> unwritable_;  // by path
   base::Connection host_;
   std::optional<DatabaseFiles> files_;
   std::optional<CoveredFolders> folders_;

@@ -33,13 +33,6 @@ bool is_known_present(MountedDatabase& database) {
   return exists && *exists;
 }
 
-// The kernel serves such a file by itself, with no request.
-void warn_of_special_file(const std::string& place) {
-  base::tell_once("hiqlite: " + place +
-                  ": below the folder of a pattern, a socket or a pipe reaches no process outside the launcher; put it "
-                  "elsewhere");
-}
-
 // The kernel has applied the program's umask, and this process must not apply its own. As the requester.
 int restore_mode(const Descriptor& file, mode_t mode) {
   struct stat info {};
@@ -206,6 +199,15 @@ class CoveredFolders::FolderNode final : public PlainNode {
  private:
   [[nodiscard]] std::string place_of(const std::string& name) const { return path() + "/" + name; }
 
+  // The kernel serves such a file by itself, with no request.
+  void warn_of_special_file(const std::string& place) const {
+    for (const MappedPath& mapped : all_.files_.settings.paths)
+      if (mapped.is_pattern() && place.starts_with(mapped.place() + "/"))
+        base::tell_once("hiqlite: " + place +
+                        ": below the folder of a pattern, a socket or a pipe reaches no process outside the launcher; "
+                        "put it elsewhere");
+  }
+
   int open_child(const Requester& requester, const std::string& name, int flags, mode_t mode, Descriptor& out) {
     return call_as(requester, [&] {
       out = Descriptor(::openat(file().get(), name.c_str(), flags | O_NOFOLLOW | O_CLOEXEC, mode));
@@ -289,12 +291,8 @@ std::shared_ptr<PlainNode> CoveredFolders::node_for(Descriptor file) {
   }
   std::weak_ptr<PlainNode>& known = nodes_[{info.st_dev, info.st_ino}];
   if (std::shared_ptr<PlainNode> node = known.lock()) return node;
-  // The write-back of a shared mapping would overwrite what a process outside has written to that page.
-  const auto& paths = files_.settings.paths;
-  const bool has_pattern = std::any_of(paths.begin(), paths.end(), [](const auto& each) { return each.is_pattern(); });
-  std::shared_ptr<PlainNode> node = S_ISDIR(info.st_mode)
-                                        ? std::make_shared<FolderNode>(*this, std::move(file), number)
-                                        : std::make_shared<PlainNode>(std::move(file), number, !has_pattern);
+  std::shared_ptr<PlainNode> node = S_ISDIR(info.st_mode) ? std::make_shared<FolderNode>(*this, std::move(file), number)
+                                                          : std::make_shared<PlainNode>(std::move(file), number);
   known = node;
   return node;
 }

@@ -15,9 +15,10 @@ namespace {
 
 // An archiver opens a file right after its stat(). A later open may be meant to see a commit that came between them.
 constexpr base::Micros kStatToOpenMax = 250 * base::kMillisecond;
-constexpr base::Micros kStatMemory = 30 * base::kSecond;
+constexpr base::Micros kStatMemory = 3600 * base::kSecond;
 constexpr std::ptrdiff_t kStatSnapshotsMax = 16;  // each has a connection
 constexpr std::size_t kStatsMax = 1024;
+constexpr std::size_t kSizesMax = 8;  // of a thread
 
 std::atomic<ino_t> g_last_number = kOwnNumbers / 2;
 
@@ -61,40 +62,53 @@ bool DatabaseFile::is_current(const LastStat& last) const {
   return base::now() < last.at + kStatToOpenMax && writer_opened_at_ < last.at;
 }
 
+DatabaseFile::LastStat& DatabaseFile::last_stat_of(pid_t thread) {
+  if (stats_.size() >= kStatsMax && !stats_.contains(thread))
+    stats_.erase(std::min_element(stats_.begin(), stats_.end(),
+                                  [](const auto& a, const auto& b) { return a.second.at < b.second.at; }));
+  return stats_[thread];
+}
+
 Extent DatabaseFile::stat_path(pid_t thread, ino_t& inode) {
   LocalView::SharedSnapshot snapshot = local.take(LocalView::Patience::kBrief);
   const Extent extent = Extent::of(snapshot);
   const base::MutexLock lock(mutex_);
+  LastStat& last = last_stat_of(thread);
   // PHP's fopen() calls lstat(), and the program then reads as many bytes as filesize() gave before.
-  if (const auto found = stats_.find(thread); found != stats_.end()) {
-    LastStat& last = found->second;
-    if (last.snapshot != nullptr && last.size != extent.size && is_current(last) &&
-        !std::exchange(last.is_repeated, true) && !is_in_stat(thread))
-      return Extent::of(last.snapshot);
-  }
-  if (const auto last = stats_.extract(thread); last && last.mapped().own_number != 0) inode = last.mapped().own_number;
+  if (last.snapshot != nullptr && last.snapshot->size != extent.size && is_current(last) &&
+      !std::exchange(last.is_repeated, true) && !is_in_stat(thread))
+    return Extent::of(last.snapshot);
+  if (last.own_number != 0) inode = last.own_number;
+  last = {base::now(), std::move(last.sizes)};
+  std::erase(last.sizes, extent.size);
+  if (last.sizes.size() == kSizesMax) last.sizes.erase(last.sizes.begin());
+  last.sizes.push_back(extent.size);
   std::ptrdiff_t kept = 0;
-  for (const auto& [other, last] : stats_) {
-    if (last.snapshot == nullptr || snapshot == nullptr) continue;
-    if (last.snapshot->version == snapshot->version && last.snapshot->is_fresh == snapshot->is_fresh)
-      snapshot = last.snapshot;
+  for (const auto& [other, each] : stats_) {
+    if (each.snapshot == nullptr || snapshot == nullptr) continue;
+    if (each.snapshot->version == snapshot->version && each.snapshot->is_fresh == snapshot->is_fresh)
+      snapshot = each.snapshot;
     else
       ++kept;
   }
-  if (kept >= kStatSnapshotsMax || extent.size == 0) snapshot.reset();
-  if (stats_.size() < kStatsMax) stats_[thread] = {base::now(), extent.size, std::move(snapshot)};
+  if (kept < kStatSnapshotsMax && extent.size != 0) last.snapshot = std::move(snapshot);
   return extent;
 }
 
 void DatabaseFile::note_own_number(pid_t thread, ino_t inode) {
   const base::MutexLock lock(mutex_);
-  stats_[thread] = {.at = base::now(), .own_number = inode};
+  LastStat& last = last_stat_of(thread);
+  last = {.at = base::now(), .sizes = std::move(last.sizes), .own_number = inode, .is_used = true};
 }
 
+// SQLite asks for the size of a new database, and a later look at the header reads as many bytes.
 void DatabaseFile::forget_stat(pid_t thread) {
   const base::MutexLock lock(mutex_);
-  if (const auto found = stats_.find(thread); found != stats_.end())
-    found->second = {found->second.at, found->second.size};
+  if (const auto found = stats_.find(thread); found != stats_.end()) {
+    LastStat& last = found->second;
+    last = {.at = last.at, .sizes = std::move(last.sizes), .is_used = true};
+    std::erase_if(last.sizes, [](std::int64_t size) { return size <= kBufferMax; });
+  }
 }
 
 void DatabaseFile::note_write(base::Micros opened_at) {
@@ -114,11 +128,19 @@ bool DatabaseFile::add(const std::shared_ptr<DatabaseHandle>& handle, pid_t thre
   }
   const bool is_free = !is_anywhere || (!is_in_process && !has_only_forked(process));
   opens_[handle.get()] = {handle, process, is_free};
-  auto last = stats_.extract(thread);
-  if (!last) return is_free;
-  const bool is_of_open = is_current(last.mapped());
+  ToldSizes told;
+  LocalView::SharedSnapshot snapshot;
+  for (auto& [other, last] : stats_) {
+    if (other == thread) {
+      told.to_opener.insert(last.sizes.begin(), last.sizes.end());
+      if (is_current(last)) snapshot = last.snapshot;
+      last = {.at = last.at, .sizes = std::move(last.sizes), .is_used = true};
+    } else if (!last.is_used && last.sizes.back() > kBufferMax) {
+      told.to_others.insert(last.sizes.back());
+    }
+  }
   lock.unlock();
-  handle->connection().copy().follow_stat(last.mapped().size, is_of_open ? last.mapped().snapshot : nullptr);
+  handle->connection().copy().follow_stats(std::move(told), std::move(snapshot));
   return is_free;
 }
 
@@ -153,18 +175,23 @@ std::shared_ptr<DatabaseFile> DatabaseFiles::get(const MappedPath& mapped) {
   return file;
 }
 
+std::vector<std::shared_ptr<DatabaseFile>> DatabaseFiles::all() {
+  std::vector<std::shared_ptr<DatabaseFile>> found;
+  const base::MutexLock lock(mutex_);
+  for (const auto& [name, file] : files_) found.push_back(file);
+  return found;
+}
+
 // A pattern also matches the names of other files.
 void DatabaseFiles::tick() {
-  std::vector<std::shared_ptr<DatabaseFile>> all;
   {
     const base::MutexLock lock(mutex_);
     std::erase_if(files_, [](const auto& each) {
       const MountedDatabase& database = each.second->database;
       return each.second.use_count() == 1 && database.mapped().is_member && !database.is_known_to_exist();
     });
-    for (const auto& [name, file] : files_) all.push_back(file);
   }
-  for (const auto& file : all) file->tick();
+  for (const auto& file : all()) file->tick();
 }
 
 }  // namespace cli::mount

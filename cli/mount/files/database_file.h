@@ -35,6 +35,7 @@ class DatabaseFile {
   // A database that does not exist is an empty file once the program has created that file. Before, the file is missing.
   std::atomic<bool> is_touched = false;
   std::atomic<mode_t> mode = 0600;
+  std::atomic<bool> is_last_copy_malformed = false;
 
   bool is_missing();
   // Only root, the launcher's user, and the owner of the folder, to whom an entry point may change.
@@ -58,10 +59,11 @@ class DatabaseFile {
  private:
   struct LastStat {
     base::Micros at = 0;
-    std::int64_t size = 0;
-    LocalView::SharedSnapshot snapshot = {};
+    std::vector<std::int64_t> sizes = {};     // the last ones that differ; the newest is at the end
+    LocalView::SharedSnapshot snapshot = {};  // for its next open
     ino_t own_number = 0;
     bool is_repeated = false;  // by an lstat()
+    bool is_used = false;      // the thread has opened or locked the file since
   };
   struct Open {
     std::weak_ptr<DatabaseHandle> handle;
@@ -69,6 +71,7 @@ class DatabaseFile {
     bool has_usual_number = false;
   };
 
+  LastStat& last_stat_of(pid_t thread) REQUIRES(mutex_);
   bool is_current(const LastStat& last) const REQUIRES(mutex_);
 
   base::Mutex mutex_;
@@ -94,6 +97,7 @@ class DatabaseFiles {
 
   // Shared with its nodes and handles.
   std::shared_ptr<DatabaseFile> get(const MappedPath& mapped);
+  std::vector<std::shared_ptr<DatabaseFile>> all();
   // Twice a second.
   void tick();
 

@@ -9,6 +9,7 @@
 
 #include "base/os/posix_env.h"
 #include "cli/mount/files/file_system.h"
+#include "cli/run/child.h"
 
 namespace cli::mount {
 namespace {
@@ -137,6 +138,10 @@ int DatabaseHandle::lock_for_sqlite(File file, const Requester& requester, const
                             lock.start == (file == File::kDatabase ? FileLock::kReservedByte : FileLock::kWrite);
   if (begins_write && !place_->locks().begin_write(lock.process)) return EAGAIN;
   if (begins_write) writer_ = lock.process;
+  if (begins_write && connection_.has_asked_for_journal() && file_->all.settings.paths.size() > 1)
+    file_->database.tell(
+        "the program has asked for a rollback journal, but the mount uses WAL mode. A transaction that also writes an "
+        "attached database commits each by itself");
   if (begins_write || file == File::kDatabase) file_->forget_stat(requester.thread);
   if (file == File::kDatabase && lock.start == FileLock::kSharedRange) place_->move_wal_aside(file_->database);
   const int error = checked(connection_.lock(file, lock), requester.thread);
@@ -174,7 +179,13 @@ int DatabaseHandle::flush(std::uint64_t owner) {
   place_->locks().flush(*this, owner, FileLocks::Scope::kOfHandle);
   connection_.end_locks_of(owner);
   end_write();
-  return connection_.copy().check_complete();
+  const FileCopy::Outcome outcome = connection_.copy().outcome();
+  if (outcome != FileCopy::Outcome::kNoCopy) file_->is_last_copy_malformed = outcome == FileCopy::Outcome::kMalformed;
+  if (outcome != FileCopy::Outcome::kMalformed) return 0;
+  say(file_->database.mapped().given +
+      ": the program has read only as many bytes as the file had before a commit, so its copy is malformed; it must "
+      "read to the end, or ask for the size of the open file");
+  return ESTALE;
 }
 
 void DatabaseHandle::release() {

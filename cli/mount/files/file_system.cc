@@ -236,8 +236,16 @@ void on_release(fuse_req_t request, fuse_ino_t, fuse_file_info* file) {
 void on_read(fuse_req_t request, fuse_ino_t, size_t length, off_t offset, fuse_file_info* file) {
   const SharedHandle handle = handle_of(file);
   Call call(request);
-  if (base::Bytes out(length); call.succeeds(handle->read(offset, out)))
-    libfuse()->reply_buf(request, reinterpret_cast<const char*>(out.data()), out.size());
+  base::Bytes out(length);
+  int error = handle->read(offset, out);
+  // A read without an owner fills the kernel's cache, which takes a short one for the end of the file.
+  for (bool is_more = file->lock_owner == 0; is_more && error == 0 && out.size() < length;) {
+    base::Bytes rest(length - out.size());
+    error = handle->read(offset + std::ssize(out), rest);
+    out.insert(out.end(), rest.begin(), rest.end());
+    is_more = !rest.empty();
+  }
+  if (call.succeeds(error)) libfuse()->reply_buf(request, reinterpret_cast<const char*>(out.data()), out.size());
 }
 
 void on_write(fuse_req_t request, fuse_ino_t, const char* data, size_t length, off_t offset, fuse_file_info* file) {

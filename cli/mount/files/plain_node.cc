@@ -8,7 +8,6 @@
 
 #include <algorithm>
 #include <climits>
-#include <csignal>
 #include <filesystem>
 #include <utility>
 
@@ -24,13 +23,6 @@ constexpr std::int64_t kIndexInUseByte = 128;
 constexpr std::int64_t kIndexLocksAt = std::int64_t{1} << 40;
 
 int error_of(long rc) { return rc < 0 ? errno : 0; }
-
-// The kernel grants a read lease only for a file that nobody has open for writing. It tells only the owner and root.
-bool has_writer(const Descriptor& file) {
-  const Descriptor reader(::open(path_of(file).c_str(), O_RDONLY | O_NONBLOCK | O_CLOEXEC));
-  return ::fcntl(reader.get(), F_SETSIG, SIGURG) == 0 && ::fcntl(reader.get(), F_SETLEASE, F_RDLCK) != 0 &&
-         errno == EAGAIN;
-}
 
 class FolderHandle final : public Handle {
  public:
@@ -66,18 +58,15 @@ class FolderHandle final : public Handle {
 
 class PlainNode::FileHandle final : public Handle {
  public:
-  FileHandle(std::shared_ptr<PlainNode> node, Use use, Descriptor file)
-      : node_(std::move(node)), use_(use), file_(std::move(file)) {}
+  FileHandle(std::shared_ptr<PlainNode> node, bool is_index, Descriptor file)
+      : node_(std::move(node)), is_index_(is_index), file_(std::move(file)) {}
   FileHandle(const FileHandle&) = delete;
   FileHandle& operator=(const FileHandle&) = delete;
 
-  ~FileHandle() override {
-    file_ = Descriptor();  // the next open must not take it for a writer outside
-    node_->end_use();
-  }
+  ~FileHandle() override { node_->end_use(); }
 
-  // Without the cache, the kernel refuses a shared mapping.
-  [[nodiscard]] bool is_cached() const override { return use_.is_index || use_.allows_shared_mapping; }
+  // Without the cache, the kernel refuses a shared mapping. Its write-back would overwrite what a process outside has written.
+  [[nodiscard]] bool is_cached() const override { return is_index_; }
 
   int read(std::int64_t offset, base::Bytes& out) override {
     const ssize_t size = ::pread(file_.get(), out.data(), out.size(), offset);
@@ -117,23 +106,24 @@ class PlainNode::FileHandle final : public Handle {
   void release() override { node_->locks_.release(*this); }
 
  private:
-  [[nodiscard]] std::int64_t shift() const { return use_.is_index ? kIndexLocksAt : 0; }
+  [[nodiscard]] std::int64_t shift() const { return is_index_ ? kIndexLocksAt : 0; }
 
   // The holder before may have been a process outside the mount.
   int after_lock(int error) {
-    if (error == 0 && !use_.is_index) drop_cache(*node_);
+    if (error == 0 && !is_index_) drop_cache(*node_);
     return error;
   }
 
   const std::shared_ptr<PlainNode> node_;
-  const Use use_;
-  Descriptor file_;
+  const bool is_index_;  // a -shm
+  const Descriptor file_;
 };
 
-PlainNode::PlainNode(Descriptor file, ino_t number, bool allows_shared_mapping)
-    : file_(std::move(file)), number_(number), allows_shared_mapping_(allows_shared_mapping), locks_([this](int flags) {
-        return Descriptor(::open(path_of(file_).c_str(), flags | O_NONBLOCK | O_CLOEXEC));
-      }) {}
+PlainNode::PlainNode(Descriptor file, ino_t number)
+    : file_(std::move(file)),
+      number_(number),
+      locks_([this](int flags) { return Descriptor(::open(path_of(file_).c_str(), flags | O_NONBLOCK | O_CLOEXEC)); }) {
+}
 
 std::string PlainNode::path() const {
   std::error_code gone;
@@ -179,11 +169,9 @@ int PlainNode::read_link(std::string& target) {
   return error_of(size);
 }
 
-int PlainNode::begin_use(Origin origin, Use& use) {
+int PlainNode::begin_use(bool& is_index) {
   const base::MutexLock lock(mutex_);
-  if (users_ == 0)
-    use_ = {allows_shared_mapping_ && (origin == Origin::kCreated || !has_writer(file_)), path().ends_with("-shm")};
-  if (users_ == 0 && use_.is_index) {
+  if (users_ == 0 && path().ends_with("-shm")) {
     Descriptor index(::open(path_of(file_).c_str(), O_RDWR | O_CLOEXEC));
     struct flock range {};
     range.l_type = F_WRLCK;
@@ -199,7 +187,7 @@ int PlainNode::begin_use(Origin origin, Use& use) {
     index_lock_ = std::move(index);
   }
   ++users_;
-  return use = use_, 0;
+  return is_index = index_lock_.get() >= 0, 0;
 }
 
 void PlainNode::end_use() {
@@ -207,13 +195,13 @@ void PlainNode::end_use() {
   if (--users_ == 0) index_lock_ = Descriptor();
 }
 
-int PlainNode::make_handle(Origin origin, const std::function<int(Descriptor&)>& open, SharedHandle& handle) {
-  Use use;
-  if (const int error = begin_use(origin, use); error != 0) return error;
+int PlainNode::make_handle(const std::function<int(Descriptor&)>& open, SharedHandle& handle) {
+  bool is_index = false;
+  if (const int error = begin_use(is_index); error != 0) return error;
   Descriptor opened;
   if (const int error = open(opened); error != 0) return end_use(), error;
-  handle =
-      std::make_shared<FileHandle>(std::static_pointer_cast<PlainNode>(shared_from_this()), use, std::move(opened));
+  handle = std::make_shared<FileHandle>(std::static_pointer_cast<PlainNode>(shared_from_this()), is_index,
+                                        std::move(opened));
   return 0;
 }
 
@@ -223,12 +211,11 @@ int PlainNode::open(const Requester& requester, int flags, SharedHandle& handle)
     return call_as(requester,
                    [&] { return (out = Descriptor(::open(path_of(file_).c_str(), kept | O_CLOEXEC))).get(); });
   };
-  return make_handle(Origin::kFound, open, handle);
+  return make_handle(open, handle);
 }
 
 int PlainNode::adopt(Descriptor opened, SharedHandle& handle) {
-  return make_handle(
-      Origin::kCreated, [&opened](Descriptor& out) { return out = std::move(opened), 0; }, handle);
+  return make_handle([&opened](Descriptor& out) { return out = std::move(opened), 0; }, handle);
 }
 
 SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides) {

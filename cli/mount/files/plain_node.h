@@ -19,8 +19,8 @@ int call_as(const Requester& requester, Call call) {
 
 class PlainNode : public Node {
  public:
-  // `file`: opened with O_PATH. `number`: its inode number on the mount. A -shm can be mapped in any case.
-  PlainNode(Descriptor file, ino_t number, bool allows_shared_mapping = false);
+  // `file`: opened with O_PATH. `number`: its inode number on the mount.
+  PlainNode(Descriptor file, ino_t number);
 
   int stat(const Requester& requester, struct stat& info) override;
   int change(const Requester& requester, const Change& change) override;
@@ -40,26 +40,17 @@ class PlainNode : public Node {
  private:
   class FileHandle;
 
-  // A mapping of the mount shares no memory with one of the file on disk. The first open decides what follows from that.
-  struct Use {
-    bool allows_shared_mapping = false;
-    bool is_index = false;  // a -shm
-  };
-  enum class Origin : std::uint8_t { kFound, kCreated };
-
   // `open` returns 0 or an errno.
-  int make_handle(Origin origin, const std::function<int(Descriptor&)>& open, SharedHandle& handle);
-  int begin_use(Origin origin, Use& use);
+  int make_handle(const std::function<int(Descriptor&)>& open, SharedHandle& handle);
+  int begin_use(bool& is_index);
   void end_use();
 
   const Descriptor file_;
   const ino_t number_;
-  const bool allows_shared_mapping_;
   FileLocks locks_;
   base::Mutex mutex_;
   int users_ GUARDED_BY(mutex_) = 0;
-  Use use_ GUARDED_BY(mutex_);
-  Descriptor index_lock_ GUARDED_BY(mutex_);
+  Descriptor index_lock_ GUARDED_BY(mutex_);  // of a -shm that is in use
 };
 
 // `folder`: open for reading. `hides`: which names a listing leaves out.

@@ -139,6 +139,34 @@ def copy_has_the_size_that_was_asked(workspace):
         assert ask(program, f"{size}; {grow}; file = open('app.db', 'rb', 0); file.read(512); file.close()") == "ok"
 
 
+def copy_by_an_old_size_fails(workspace):
+    """The innocent readers take the header, a part, or all of the file. PHP reads by 8192 bytes, and ignores the error of close()."""
+    stale, size = "Stale file handle", "size = os.path.getsize('app.db')"
+    grow = "os.system('sqlite3 app.db \"INSERT INTO t VALUES (zeroblob(4000))\"')"
+    start, buffered = "file = open('app.db', 'rb', 0)", "[file.read(8192) for _ in range(0, size, 8192)]"
+    with machines(workspace, 1) as (_, (machine,)):
+        program = start_python(machine)
+        assert ask(program, "import concurrent.futures; pool = concurrent.futures.ThreadPoolExecutor(); db = connect()") == "ok"
+        assert ask(program, "one(db, 'PRAGMA journal_mode = WAL'); one(db, 'PRAGMA user_version'); db.execute('CREATE TABLE t(x)')") == "ok"
+        assert ask(program, "db.execute('INSERT INTO t VALUES (zeroblob(50000))')") == "ok"
+        for steps, answer in ((f"{start}; file.read(4096)", "ok"), (f"{start}; file.read(8192)", "ok"),
+                              *[(f"{size}; {grow}; os.lstat('app.db'); {start}; {buffered}", stale)] * 2,  # an odd and an even number of pages
+                              (f"{size}; {grow}; connect().execute('SELECT * FROM t').close(); {start}; file.read(size)", stale),
+                              (f"size = pool.submit(os.path.getsize, 'app.db').result(); {grow}; {start}; file.read(size)", stale),
+                              (f"size = int(os.popen('stat -c %s app.db').read()); {grow}; {start}; file.read(size)", stale),
+                              (f"{size}; {grow}; {start}; file.read(8192); file.read(8192)", "ok"),
+                              (f"{size}; {grow}; {start}; file.read(size + 100)", "ok"),
+                              (f"{size}; {grow}; one(connect('file:app.db?immutable=1', uri=True), 'SELECT count(*) FROM t'); {start}", "ok")):
+            assert ask(program, f"{steps}; file.close()") == answer, steps
+        # sendfile() reads into the kernel's cache. The last part of the file has each length once.
+        by_parts = f"{start}; open('copy.db', 'wb', 0).write(b''.join(iter(lambda: file.read(8192), b''))); file.close()"
+        for copy in [by_parts] * 2 + ["shutil.copyfile('app.db', 'copy.db')"] * 16:
+            assert ask(program, f"{size}; {grow}; {copy}; assert open('copy.db', 'rb').read() == open('app.db', 'rb').read()") == "ok", copy
+        assert finish(program) == 0 and machine.log().count("its copy is malformed") == 5, machine.log()
+        ignores = f"import os; {size}; {grow}; os.read(os.open('app.db', os.O_RDONLY), size)"
+        assert "last copy of app.db is malformed" in machine.run(PYTHON, "-c", ignores, options=MOUNT, code=1).stderr
+
+
 def locks_exclude_other_launchers(workspace):
     with machines(workspace, 1) as (_, (machine,)):
         machine.sql("CREATE TABLE t(x)")
@@ -216,6 +244,6 @@ def unknown_database_is_not_empty(workspace):
 
 SHORT = prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path)
 SLOW = prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot, unknown_database_is_not_empty,
-                copy_has_the_size_that_was_asked, locks_exclude_other_launchers, launchers_share_the_names_of_the_wal)
+                copy_has_the_size_that_was_asked, copy_by_an_old_size_fails, locks_exclude_other_launchers, launchers_share_the_names_of_the_wal)
 # The thread sanitizer starts a thread, and a process with threads gets no user namespace.
 SCENES = scenes(*SHORT, slow=SLOW + prepared(need_mount, confined_programs_find_their_file), memory=True, threads=SHORT + SLOW)

@@ -90,6 +90,15 @@ def no_reader_stays_stale(workspace):
         assert machine.sql("SELECT count(*) FROM t", db="a.db") == ["1"]
 
 
+def rollback_journal_beside_another_database_is_reported(workspace):
+    """The program may expect one atomic commit for both."""
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t(x)")
+        for mode, options, count in ("wal", ["--db", "b.db"], 0), ("delete", [], 0), ("delete", ["--db", "b.db"], 1):
+            script = f"PRAGMA journal_mode = {mode}; INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)"
+            assert machine.run("sqlite3", "app.db", script, options=["--mount", *options]).stderr.count("commits each by itself") == count
+
+
 def padded_commits_under_a_cursor(workspace):
     with machines(workspace, 1) as (_, (machine,)):
         for size in 512, 4096, 65536:
@@ -328,5 +337,6 @@ SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
                               reader_after_contention_holds_up_no_writer, earlier_contention_refuses_no_write, computing_transaction_is_not_idle,
                               any_journal_mode_creates_a_database, no_reader_stays_stale, padded_commits_under_a_cursor,
+                              rollback_journal_beside_another_database_is_reported,
                               killed_writer_ends_without_a_quorum, full_disk_is_reported),
                 soak=prepared(need_mount, writer_gets_its_turn), memory=True)
