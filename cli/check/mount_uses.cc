@@ -356,6 +356,11 @@ void MountUses::note(pid_t thread, const TracedCall& call) {
       if ((arguments[3] & (MAP_SHARED | MAP_ANONYMOUS)) == MAP_SHARED)
         note_shared_mapping(static_cast<int>(arguments[4]));
       return;
+    case SYS_flock:
+      if (std::error_code gone; fs::is_directory(file_of(fd), gone))
+        remember(specials_,
+                 std::pair(file_of(fd), "takes a lock that would exclude no other launcher, on the folder "));
+      return;
     case SYS_mknodat:
       return remember(specials_, std::pair(path_at(arguments[0], arguments[1]), "creates the pipe "));
     case SYS_setxattr:
@@ -410,16 +415,6 @@ std::string MountUses::objection_to_folder(const std::string& folder) const {
           .append(", which are two file systems there");
   for (const auto& [path, what] : specials_)
     if (is_within(path, folder)) return what + path + "; put that elsewhere";
-  return skips_folder_ ? kSkips : "";
-}
-
-std::string MountUses::objection_to_unwritable(const std::string& folder) const {
-  const auto subfolder_of = [&folder](const std::string& path) {
-    return is_within(path, folder) ? path.substr(0, path.find('/', folder.size() + 1)) : "";
-  };
-  for (const auto& [from, to] : moves_)
-    if (subfolder_of(from) != subfolder_of(to))
-      return ("renames or links a file from " + from).append(" to ").append(to).append("; make that folder writable");
   return skips_folder_ ? kSkips : "";
 }
 

@@ -25,7 +25,6 @@ class MountUses {
   // What the program does, and the remedy. Empty: the mount serves all that was seen.
   [[nodiscard]] std::string objection_to(const std::string& database, bool is_member) const;
   [[nodiscard]] std::string objection_to_folder(const std::string& folder) const;
-  [[nodiscard]] std::string objection_to_unwritable(const std::string& folder) const;
   // The files that the program has written or moved into place without SQLite.
   [[nodiscard]] const std::set<std::string>& copies() const { return copies_; }
   // On the mount, each commits by itself.

@@ -3,7 +3,6 @@
 
 #include <algorithm>
 #include <cstdio>
-#include <filesystem>
 
 #include "cli/mount/mounting.h"
 #include "cli/run/database_header.h"
@@ -99,12 +98,9 @@ Objection objection_to_mount(const Observation& seen, const std::vector<MappedPa
   for (const MappedPath& mapped : paths) {
     const std::string why = mapped.is_pattern() ? seen.mount_uses.objection_to_folder(mapped.place()) : "";
     if (!why.empty()) return {"the mount serves the whole folder of " + mapped.given + ", and the program " + why};
-    if (mapped.is_pattern()) continue;
-    databases.insert(mapped.place());
-    const std::string folder = std::filesystem::path(mapped.place()).parent_path();
-    if (const std::string use = seen.mount_uses.objection_to_unwritable(folder); !use.empty() && is_unwritable(folder))
-      return {("the folder of " + mapped.given + " is not writable, so each of its subfolders is a mount. The program ")
-                  .append(use)};
+    if (!mapped.is_pattern()) databases.insert(mapped.place());
+    if (!mapped.is_pattern() && is_unwritable(mapped.folder()))
+      return {"the folder of " + mapped.given + " is not writable, so it cannot get a placeholder; make it writable"};
   }
   for (const std::string& path : seen.mount_uses.copies())
     if (const auto file = file_at(paths, path);

@@ -15,7 +15,9 @@ using Patience = LocalView::Patience;
 
 constexpr base::Micros kUnreadMax = 30 * base::kSecond;
 constexpr base::Micros kUnreadBySqliteMax = 2 * base::kSecond;  // an idle connection of a pool
-constexpr std::size_t kToldSizesMax = 64;
+constexpr std::size_t kToldSizesMax = 256;
+constexpr std::int64_t kPartMax = 65536;  // the kernel splits a long read into larger parts
+constexpr std::int64_t kRoundLength = 32768;
 constexpr std::size_t kHeaderSize = 100;
 constexpr std::size_t kVersionsAt = 18;  // two bytes. 1: rollback journal, 2: WAL
 // Enough for SQLite to open its WAL, and never a valid page.
@@ -71,18 +73,19 @@ int FileCopy::read(std::int64_t offset, base::Bytes& out) {
     return kIoError;
   }
   is_chosen_ = true;
+  const std::int64_t wanted = std::ssize(out);
   if (const int error = snapshot_->read(offset, out); error != 0) return error;
   // A SQLite without locks would open a WAL on disk, and commit to it. It makes no copy.
   if (may_be_sqlite_ && offset == 0 && out.size() > kHeaderSize) {
     out[kVersionsAt] = out[kVersionsAt + 1] = std::byte{1};
     told_ = {};
   }
-  note_read(offset, out);
+  note_read(offset, wanted, out);
   return 0;
 }
 
 // A buffered reader passes the size that it wants. But its first read may be one for the header alone.
-void FileCopy::note_read(std::int64_t offset, base::Bytes& out) {
+void FileCopy::note_read(std::int64_t offset, std::int64_t wanted, base::Bytes& out) {
   is_at_told_size_ = false;
   if (offset > read_until_) {  // as the kernel's reads ahead, whose order says nothing
     told_ = {};
@@ -91,9 +94,10 @@ void FileCopy::note_read(std::int64_t offset, base::Bytes& out) {
   const std::int64_t end = offset + std::ssize(out);
   const auto next = told_.to_opener.upper_bound(offset);
   const bool passes = offset != 0 && next != told_.to_opener.end() && *next < end;
-  is_at_told_size_ = passes || told_.to_opener.contains(end) || told_.to_others.contains(end);
+  const bool is_one_buffer = offset == 0 && end % kRoundLength == 0;
+  is_at_told_size_ = passes || told_.to_opener.contains(end) || (told_.to_others.contains(end) && !is_one_buffer);
   // With the rest of the file in its buffer, it would look like a reader of the whole file.
-  if (passes && end == snapshot_->size && end - offset <= kBufferMax)
+  if (std::exchange(last_wanted_, wanted) == wanted && wanted <= kPartMax && passes && end == snapshot_->size)
     out.resize(static_cast<std::size_t>(*next - offset));
   read_until_ = std::max(read_until_, offset + std::ssize(out));
 }

@@ -27,9 +27,6 @@ inline bool is_read_of_counters(std::int64_t offset, const base::Bytes& out) {
   return offset == 24 && out.size() == 16;
 }
 
-// Of a buffered file, in the usual languages.
-inline constexpr std::int64_t kBufferMax = 8192;
-
 // The sizes that stat() has given for the file.
 struct ToldSizes {
   std::set<std::int64_t> to_opener;
@@ -57,7 +54,7 @@ class FileCopy {
 
  private:
   int choose(std::int64_t offset, LocalView::Patience patience) REQUIRES(mutex_);
-  void note_read(std::int64_t offset, base::Bytes& out) REQUIRES(mutex_);
+  void note_read(std::int64_t offset, std::int64_t wanted, base::Bytes& out) REQUIRES(mutex_);
 
   MountedDatabase& database_;
   LocalView& local_;
@@ -70,6 +67,7 @@ class FileCopy {
   std::uint64_t begun_version_ GUARDED_BY(mutex_) = 0;  // of the first bytes, while no snapshot is chosen
   ToldSizes told_ GUARDED_BY(mutex_);
   std::int64_t read_until_ GUARDED_BY(mutex_) = 0;   // without a gap
+  std::int64_t last_wanted_ GUARDED_BY(mutex_) = 0;  // the length of the last read
   bool is_at_told_size_ GUARDED_BY(mutex_) = false;  // the last read has reached one
 };
 

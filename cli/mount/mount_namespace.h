@@ -41,6 +41,7 @@ class MountNamespace {
   base::Status enter(const std::string& point, const std::function<void()>& outside);
   [[nodiscard]] bool has_user_namespace() const { return has_user_namespace_; }
   [[nodiscard]] int device() const { return device_.get(); }
+  [[nodiscard]] dev_t files_device() const { return files_device_; }
   // After enter(), and before all that follows.
   base::Status start();
 

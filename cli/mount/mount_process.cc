@@ -134,7 +134,7 @@ class MountProcess {
     const bool has_folder =
         std::any_of(covers_.begin(), covers_.end(), [](const Cover& each) { return each.is_folder; });
     HQL_TRY(serve_files(mounts_.device(), has_folder ? Syncs::kYes : Syncs::kNo));
-    watch_.emplace(settings_);
+    watch_.emplace(settings_, mounts_.files_device());
     for (const Cover& cover : covers_) HQL_TRY(mount(cover));
     return {};
   }
@@ -151,7 +151,7 @@ class MountProcess {
     HQL_TRY(vfs::put_placeholder(place, vfs::AtPath::kReserved, mapped.name, settings_.data_dir,
                                  0644 | vfs::kMountPointBit));
     // A bound file needs room for a -wal beside it.
-    const std::string folder = std::filesystem::path(place).parent_path();
+    const std::string folder = mapped.folder();
     covers_.push_back(is_unwritable(folder) ? Cover{{.given = folder, .path = folder}, true} : Cover{mapped});
     return {};
   }
@@ -240,8 +240,8 @@ class MountProcess {
   bool has_malformed_copy() {
     bool found = false;
     for (const auto& file : files_->all())
-      if (file->is_last_copy_malformed) {
-        say("the program's last copy of " + file->database.mapped().given + " is malformed, so the exit code is 1");
+      if (file->has_malformed_copy()) {
+        say("the program has made a malformed copy of " + file->database.mapped().given + ", so the exit code is 1");
         found = true;
       }
     return found;

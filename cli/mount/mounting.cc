@@ -88,10 +88,6 @@ base::Result<Way> choose_way(const Parsed& parsed, const std::vector<MappedPath>
                                                                           ". The program " + unreached);
 }
 
-bool is_unwritable(const std::string& folder) {
-  return ::faccessat(AT_FDCWD, folder.c_str(), W_OK, AT_EACCESS) != 0 && errno != ENOENT;
-}
-
 // A read through the mount cannot fail as one on an undecided transaction must.
 MountSettings MountSettings::of(const Parsed& parsed, const node::Config& config, const std::string& data_dir,
                                 const std::vector<MappedPath>& paths) {

@@ -26,9 +26,6 @@ inline std::string advice_on_folder(const std::string& folder) {
          "then add --import";
 }
 
-// It exists, and this process can create no file in it; errno says why.
-bool is_unwritable(const std::string& folder);
-
 // What the launcher tells the process `hql-mount`, which starts the program.
 struct MountSettings {
   std::string data_dir;

@@ -7,6 +7,7 @@
 #include <filesystem>
 #include <utility>
 
+#include "base/log.h"
 #include "cli/mount/files/place.h"
 
 namespace cli::mount {
@@ -36,8 +37,13 @@ void UnwritableFolder::bind(const std::string& name) {
 void UnwritableFolder::bind_all() {
   std::error_code failed;
   int count = 0;
-  for (fs::directory_iterator at(folder_.path, failed), end; at != end && ++count <= kEntriesMax; at.increment(failed))
+  for (fs::directory_iterator at(folder_.path, failed), end; at != end; at.increment(failed)) {
+    if (++count > kEntriesMax)
+      return base::tell_once("hiqlite: " + folder_.path + " is not writable, and has over " +
+                             std::to_string(kEntriesMax) +
+                             " entries. The others allow no shared mapping and no socket; make the folder writable");
     bind(at->path().filename());
+  }
 }
 
 void UnwritableFolder::follow_changes() {

@@ -135,7 +135,12 @@ base::Status check_origin(const MappedPath& mapped, const std::string& data_dir)
 }
 
 base::Status check_file(const Parsed& parsed, const MappedPath& mapped) {
-  if (vfs::look_at(mapped.path) != AtPath::kOther || parsed.has("import")) return {};
+  if (vfs::look_at(mapped.path) != AtPath::kOther) return {};
+  if (parsed.has("import"))
+    return !is_unwritable(mapped.folder())
+               ? base::ok()
+               : base::make_error(base::Code::kPermission, "cannot import " + mapped.given + ", because the folder " +
+                                                               mapped.folder() + " is not writable; make it writable");
   if (const std::string damage = vfs::damage_of_placeholder(mapped.path); !damage.empty())
     return base::make_error(base::Code::kExists, mapped.given + damage);
   return base::make_error(base::Code::kExists, mapped.given +

@@ -1,9 +1,12 @@
 // See mapped_path.h.
 #include "cli/run/mapped_path.h"
 
+#include <fcntl.h>
 #include <glob.h>
+#include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdlib>
 #include <filesystem>
 #include <system_error>
@@ -95,6 +98,8 @@ std::string MappedPath::place() const {
   const fs::path place = fs::weakly_canonical(base::follow_links(path), error);
   return error ? path : place.string();
 }
+
+std::string MappedPath::folder() const { return std::filesystem::path(place()).parent_path(); }
 
 std::string MappedPath::shell_pattern() const {
   const auto escaped = [](const std::string& text, std::string_view special) {
@@ -212,6 +217,11 @@ base::Status check_links(const MappedPath& mapped, const std::string& data_dir) 
                                                            folder.string() +
                                                            ", where that user may not write; root does not follow it");
   return {};
+}
+
+bool is_unwritable(const std::string& folder) {
+  return ::faccessat(AT_FDCWD, folder.c_str(), W_OK, AT_EACCESS) != 0 &&
+         (errno == EACCES || errno == EROFS || errno == EPERM);
 }
 
 bool maps(const MappedPath& mapped, const std::string& database) {

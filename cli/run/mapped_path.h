@@ -26,6 +26,8 @@ struct MappedPath {
   [[nodiscard]] bool is_pattern() const { return !pattern.empty(); }
   // Where the path leads now.
   [[nodiscard]] std::string place() const;
+  // Of the place of one file.
+  [[nodiscard]] std::string folder() const;
   // The pattern with its folder, for glob() and fnmatch().
   [[nodiscard]] std::string shell_pattern() const;
   // A Mark (server/mark.h) of this name says that a launcher uses the database, or those of the pattern.
@@ -45,6 +47,8 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
                                                const Names& known = {}, const FindFiles& find = files_on_disk);
 // kPermission: root would follow a link of the node's user to a folder that is not that user's.
 base::Status check_links(const MappedPath& mapped, const std::string& data_dir);
+// It exists, and this process can create no file in it; errno says why. Any thread.
+bool is_unwritable(const std::string& folder);
 // Whether that database is the one of the file, or one of the pattern. Any thread.
 bool maps(const MappedPath& mapped, const std::string& database);
 // For commands in messages: the options that name this command's node in another shell, such as " -c FILE", or "".

@@ -315,7 +315,9 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   if (ending_) return std::nullopt;
   const bool restarts = restarts_ && child.ending && child.ending->code != 0 && stop_signal_ == 0;
   if (!restarts && lock == nullptr && running_.empty() && node_.pid() != 0 && own_children().size() > 1)
-    say("the program has left processes behind, and their node stops now; keep the program in the foreground");
+    say(child.ending && child.ending->signal == SIGKILL
+            ? "the program, or the process that serves its mount, was killed. The node of its other processes stops now"
+            : "the program has left processes behind, and their node stops now; keep the program in the foreground");
   return child.ending;
 }
 

@@ -45,7 +45,8 @@ base::Error cannot_put(const std::string& path) {
   return base::make_error(denied            ? base::Code::kPermission
                           : errno == EEXIST ? base::Code::kExists
                                             : base::Code::kIo,
-                          "cannot write the placeholder " + path + ": " + base::errno_text(errno));
+                          "cannot write the placeholder " + path + ": " + base::errno_text(errno) +
+                              (denied ? "; make its folder writable" : ""));
 }
 
 // It is synced: after a power cut the path must not be an empty file, which SQLite would take for a new database.

@@ -204,6 +204,8 @@ Commit commit_until_decided(ShimConnection& connection) {
     if (!renewed) {
       base::Error why = renewed.error();
       if (why.code == base::Code::kLeaseLost) why.message += ". Cause: " + outcome.error.message;
+      if (persists && gate.now() >= deadline)
+        why.message += ". The commit was tried for " + std::to_string(kPersistentTimeouts) + " times commit_timeout_ms";
       return not_applied(why);
     }
     if (attempts >= kAttemptsMax) pause_for(kPersistentPause);  // with the lock, so nobody overtakes it

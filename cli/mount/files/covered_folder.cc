@@ -96,7 +96,10 @@ class CoveredFolders::FolderNode final : public PlainNode {
 
   int stat(const Requester& requester, struct stat& info) override {
     if (is_root && skips_other_device(requester.thread, S_IFDIR))
-      base::tell_once("hiqlite: " + path() + ": " + kOtherDeviceAdvice);
+      base::tell_once("hiqlite: " + path() + ": " +
+                      (is_of_pattern(path())
+                           ? kOtherDeviceAdvice
+                           : "a backup with --one-file-system or -x leaves out what is below it; drop that option"));
     return PlainNode::stat(requester, info);
   }
 
@@ -199,13 +202,20 @@ class CoveredFolders::FolderNode final : public PlainNode {
  private:
   [[nodiscard]] std::string place_of(const std::string& name) const { return path() + "/" + name; }
 
+  [[nodiscard]] bool is_of_pattern(const std::string& place) const {
+    const auto& paths = all_.files_.settings.paths;
+    return std::any_of(paths.begin(), paths.end(), [&](const MappedPath& each) {
+      return each.is_pattern() && (place + "/").starts_with(each.place() + "/");
+    });
+  }
+
   // The kernel serves such a file by itself, with no request.
   void warn_of_special_file(const std::string& place) const {
-    for (const MappedPath& mapped : all_.files_.settings.paths)
-      if (mapped.is_pattern() && place.starts_with(mapped.place() + "/"))
-        base::tell_once("hiqlite: " + place +
-                        ": below the folder of a pattern, a socket or a pipe reaches no process outside the launcher; "
-                        "put it elsewhere");
+    if (is_of_pattern(place))
+      base::tell_once(
+          "hiqlite: " + place +
+          ": below the folder of a pattern, a socket or a pipe reaches no process outside the launcher; put "
+          "it elsewhere");
   }
 
   int open_child(const Requester& requester, const std::string& name, int flags, mode_t mode, Descriptor& out) {

@@ -18,7 +18,8 @@ constexpr base::Micros kStatToOpenMax = 250 * base::kMillisecond;
 constexpr base::Micros kStatMemory = 3600 * base::kSecond;
 constexpr std::ptrdiff_t kStatSnapshotsMax = 16;  // each has a connection
 constexpr std::size_t kStatsMax = 1024;
-constexpr std::size_t kSizesMax = 8;  // of a thread
+constexpr std::int64_t kBufferMax = 8192;  // of a buffered file, in the usual languages
+constexpr std::size_t kSizesMax = 128;     // of a thread
 
 std::atomic<ino_t> g_last_number = kOwnNumbers / 2;
 
@@ -62,6 +63,12 @@ bool DatabaseFile::is_current(const LastStat& last) const {
   return base::now() < last.at + kStatToOpenMax && writer_opened_at_ < last.at;
 }
 
+void DatabaseFile::LastStat::add(std::int64_t size) {
+  std::erase(sizes, size);
+  if (sizes.size() == kSizesMax) sizes.erase(sizes.begin());
+  sizes.push_back(size);
+}
+
 DatabaseFile::LastStat& DatabaseFile::last_stat_of(pid_t thread) {
   if (stats_.size() >= kStatsMax && !stats_.contains(thread))
     stats_.erase(std::min_element(stats_.begin(), stats_.end(),
@@ -80,9 +87,7 @@ Extent DatabaseFile::stat_path(pid_t thread, ino_t& inode) {
     return Extent::of(last.snapshot);
   if (last.own_number != 0) inode = last.own_number;
   last = {base::now(), std::move(last.sizes)};
-  std::erase(last.sizes, extent.size);
-  if (last.sizes.size() == kSizesMax) last.sizes.erase(last.sizes.begin());
-  last.sizes.push_back(extent.size);
+  last.add(extent.size);
   std::ptrdiff_t kept = 0;
   for (const auto& [other, each] : stats_) {
     if (each.snapshot == nullptr || snapshot == nullptr) continue;
@@ -93,6 +98,14 @@ Extent DatabaseFile::stat_path(pid_t thread, ino_t& inode) {
   }
   if (kept < kStatSnapshotsMax && extent.size != 0) last.snapshot = std::move(snapshot);
   return extent;
+}
+
+void DatabaseFile::note_size(pid_t thread, std::int64_t size) {
+  const base::MutexLock lock(mutex_);
+  LastStat& last = last_stat_of(thread);
+  if (last.snapshot == nullptr) last.at = base::now();
+  last.is_used = false;
+  last.add(size);
 }
 
 void DatabaseFile::note_own_number(pid_t thread, ino_t inode) {
@@ -111,9 +124,37 @@ void DatabaseFile::forget_stat(pid_t thread) {
   }
 }
 
-void DatabaseFile::note_write(base::Micros opened_at) {
+void DatabaseFile::note_write(base::Micros opened_at, pid_t process) {
   const base::MutexLock lock(mutex_);
   writer_opened_at_ = std::max(writer_opened_at_, opened_at);
+  for (auto& [thread, last] : stats_)
+    if (last.snapshot != nullptr && is_thread_of(thread, process)) last.has_process_written = true;
+}
+
+void DatabaseFile::note_copy(pid_t process, bool is_malformed) {
+  const base::MutexLock lock(mutex_);
+  if (is_malformed)
+    failed_copiers_.insert(name_of_process(process));
+  else if (!failed_copiers_.empty())
+    failed_copiers_.erase(name_of_process(process));
+}
+
+bool DatabaseFile::has_malformed_copy() {
+  const base::MutexLock lock(mutex_);
+  return !failed_copiers_.empty();
+}
+
+// Node and Go ask for the size on one thread, and open the file on another.
+LocalView::SharedSnapshot DatabaseFile::take_snapshot_for(pid_t thread, pid_t process) {
+  LastStat* found = nullptr;
+  for (auto& [other, last] : stats_) {
+    if (last.snapshot == nullptr || !is_current(last)) continue;
+    if (other == thread) return last.snapshot;
+    if (!last.has_process_written && process != 0 && is_thread_of(other, process) &&
+        (found == nullptr || last.at > found->at))
+      found = &last;
+  }
+  return found != nullptr ? std::move(found->snapshot) : nullptr;
 }
 
 // SQLite merges the locks of all files with one inode number, in a process and in its forked children.
@@ -129,11 +170,10 @@ bool DatabaseFile::add(const std::shared_ptr<DatabaseHandle>& handle, pid_t thre
   const bool is_free = !is_anywhere || (!is_in_process && !has_only_forked(process));
   opens_[handle.get()] = {handle, process, is_free};
   ToldSizes told;
-  LocalView::SharedSnapshot snapshot;
+  LocalView::SharedSnapshot snapshot = take_snapshot_for(thread, process);
   for (auto& [other, last] : stats_) {
     if (other == thread) {
       told.to_opener.insert(last.sizes.begin(), last.sizes.end());
-      if (is_current(last)) snapshot = last.snapshot;
       last = {.at = last.at, .sizes = std::move(last.sizes), .is_used = true};
     } else if (!last.is_used && last.sizes.back() > kBufferMax) {
       told.to_others.insert(last.sizes.back());

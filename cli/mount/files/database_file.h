@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -35,7 +36,6 @@ class DatabaseFile {
   // A database that does not exist is an empty file once the program has created that file. Before, the file is missing.
   std::atomic<bool> is_touched = false;
   std::atomic<mode_t> mode = 0600;
-  std::atomic<bool> is_last_copy_malformed = false;
 
   bool is_missing();
   // Only root, the launcher's user, and the owner of the folder, to whom an entry point may change.
@@ -44,13 +44,18 @@ class DatabaseFile {
 
   // `inode`: the usual number of the path, which this may change.
   Extent stat_path(pid_t thread, ino_t& inode);
+  // By fstat().
+  void note_size(pid_t thread, std::int64_t size);
   // SQLite compares the number of its open file with that of the path.
   void note_own_number(pid_t thread, ino_t inode);
   // What the thread has asked before does not belong to its next open.
   void forget_stat(pid_t thread);
-  void note_write(base::Micros opened_at);
+  void note_write(base::Micros opened_at, pid_t process);
+  // A malformed copy counts until the same program makes a complete one.
+  void note_copy(pid_t process, bool is_malformed);
+  bool has_malformed_copy();
 
-  // The reader follows the thread's last stat(). True: it may show the path's inode number, because no SQLite of its process knows that.
+  // The reader follows the last stat() of its process. True: it may show the path's inode number, because no SQLite of its process knows that.
   bool add(const std::shared_ptr<DatabaseHandle>& handle, pid_t thread);
   void remove(const DatabaseHandle& handle);
   std::vector<std::shared_ptr<DatabaseHandle>> handles();
@@ -64,6 +69,9 @@ class DatabaseFile {
     ino_t own_number = 0;
     bool is_repeated = false;  // by an lstat()
     bool is_used = false;      // the thread has opened or locked the file since
+    bool has_process_written = false;
+
+    void add(std::int64_t size);
   };
   struct Open {
     std::weak_ptr<DatabaseHandle> handle;
@@ -72,12 +80,14 @@ class DatabaseFile {
   };
 
   LastStat& last_stat_of(pid_t thread) REQUIRES(mutex_);
+  LocalView::SharedSnapshot take_snapshot_for(pid_t thread, pid_t process) REQUIRES(mutex_);
   bool is_current(const LastStat& last) const REQUIRES(mutex_);
 
   base::Mutex mutex_;
   std::map<pid_t, LastStat> stats_ GUARDED_BY(mutex_);  // by thread
   std::map<const DatabaseHandle*, Open> opens_ GUARDED_BY(mutex_);
-  base::Micros writer_opened_at_ GUARDED_BY(mutex_) = 0;  // of the newest connection that has written
+  std::set<std::string> failed_copiers_ GUARDED_BY(mutex_);  // names of programs
+  base::Micros writer_opened_at_ GUARDED_BY(mutex_) = 0;     // of the newest connection that has written
 };
 
 // What only the end of a process of the program can settle.

@@ -125,7 +125,7 @@ int DatabaseHandle::truncate(File file, const Requester& requester, std::int64_t
 void DatabaseHandle::end_write() {
   if (const pid_t writer = connection_.is_writing() ? 0 : writer_.exchange(0); writer != 0) {
     place_->locks().end_write(writer);
-    file_->note_write(opened_at_);
+    file_->note_write(opened_at_, writer);
   }
 }
 
@@ -180,11 +180,11 @@ int DatabaseHandle::flush(std::uint64_t owner) {
   connection_.end_locks_of(owner);
   end_write();
   const FileCopy::Outcome outcome = connection_.copy().outcome();
-  if (outcome != FileCopy::Outcome::kNoCopy) file_->is_last_copy_malformed = outcome == FileCopy::Outcome::kMalformed;
+  if (outcome != FileCopy::Outcome::kNoCopy) file_->note_copy(process_, outcome == FileCopy::Outcome::kMalformed);
   if (outcome != FileCopy::Outcome::kMalformed) return 0;
   say(file_->database.mapped().given +
-      ": the program has read only as many bytes as the file had before a commit, so its copy is malformed; it must "
-      "read to the end, or ask for the size of the open file");
+      ": the program has read only as many bytes as the file had before a commit, so its copy is malformed. Make the "
+      "copy again, or use `hiqlite export`");
   return ESTALE;
 }
 
@@ -230,7 +230,9 @@ int DatabaseNode::stat(const Requester& requester, struct stat& info) {
   const std::shared_ptr<DatabaseHandle> handle = handle_.lock();
   lock.unlock();
   if (handle == nullptr) return stat_path(requester, info);
-  file_->fill(requester, handle->connection().extent(File::kDatabase), number_for(requester.thread), info);
+  const Extent extent = handle->connection().extent(File::kDatabase);
+  if (!handle->is_of_sqlite()) file_->note_size(requester.thread, extent.size);
+  file_->fill(requester, extent, number_for(requester.thread), info);
   return 0;
 }
 

@@ -33,6 +33,8 @@ class DatabaseHandle final : public Handle, public std::enable_shared_from_this<
   // Other processes can find those files for a moment.
   [[nodiscard]] bool hides_files_from(pid_t thread) const { return has_claim_ && !is_thread_of(thread, locker_); }
 
+  [[nodiscard]] bool is_of_sqlite() const { return locker_ != 0; }
+
   Connection& connection() { return connection_; }
   DatabaseFile& file() { return *file_; }
   [[nodiscard]] const Place& place() const { return *place_; }

@@ -107,6 +107,8 @@ bool is_thread_of(pid_t thread, pid_t process) {
 
 bool has_only_forked(pid_t process) { return (kernel_flags(process).value_or(kHasOnlyForked) & kHasOnlyForked) != 0; }
 
+std::string name_of_process(pid_t process) { return read_proc(process, "comm"); }
+
 bool is_stopped(pid_t process) {
   char state = 0;
   status_line(read_proc(process, "status"), "\nState:") >> state;

@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <optional>
+#include <string>
 
 namespace cli::mount {
 
@@ -22,6 +23,8 @@ pid_t process_of(pid_t thread);
 bool is_thread_of(pid_t thread, pid_t process);
 // It has run no exec since its fork, so it has the memory of its parent. True also if that is not known.
 bool has_only_forked(pid_t process);
+// Of its program. Empty: that is not known.
+std::string name_of_process(pid_t process);
 // By job control or a debugger.
 bool is_stopped(pid_t process);
 // It is killed, ends, or has ended.

@@ -154,6 +154,9 @@ def copy_by_an_old_size_fails(workspace):
                               (f"{size}; {grow}; connect().execute('SELECT * FROM t').close(); {start}; file.read(size)", stale),
                               (f"size = pool.submit(os.path.getsize, 'app.db').result(); {grow}; {start}; file.read(size)", stale),
                               (f"size = int(os.popen('stat -c %s app.db').read()); {grow}; {start}; file.read(size)", stale),
+                              (f"size = int(os.popen('wc -c <app.db').read()); {grow}; {start}; file.read(size)", stale),
+                              (f"{size}; [({grow}, os.stat('app.db')) for _ in range(12)]; {start}; file.read(size)", stale),
+                              (f"{size}; {grow}; {start}; [file.read(65536) for _ in range(0, size, 65536)]", stale),
                               (f"{size}; {grow}; {start}; file.read(8192); file.read(8192)", "ok"),
                               (f"{size}; {grow}; {start}; file.read(size + 100)", "ok"),
                               (f"{size}; {grow}; one(connect('file:app.db?immutable=1', uri=True), 'SELECT count(*) FROM t'); {start}", "ok")):
@@ -162,9 +165,35 @@ def copy_by_an_old_size_fails(workspace):
         by_parts = f"{start}; open('copy.db', 'wb', 0).write(b''.join(iter(lambda: file.read(8192), b''))); file.close()"
         for copy in [by_parts] * 2 + ["shutil.copyfile('app.db', 'copy.db')"] * 16:
             assert ask(program, f"{size}; {grow}; {copy}; assert open('copy.db', 'rb').read() == open('app.db', 'rb').read()") == "ok", copy
-        assert finish(program) == 0 and machine.log().count("its copy is malformed") == 5, machine.log()
-        ignores = f"import os; {size}; {grow}; os.read(os.open('app.db', os.O_RDONLY), size)"
-        assert "last copy of app.db is malformed" in machine.run(PYTHON, "-c", ignores, options=MOUNT, code=1).stderr
+        assert finish(program) == 0 and machine.log().count("its copy is malformed") == 8, machine.log()
+        commit = "sqlite3 app.db 'INSERT INTO t VALUES (zeroblob(200000))'"
+        ignores = f"size=$(stat -c %s app.db); {commit}; head -c $size app.db >copy.db; sha256sum app.db"
+        assert "has made a malformed copy of app.db" in machine.run("sh", "-c", ignores, options=MOUNT, code=1).stderr
+        machine.sql("DELETE FROM t; VACUUM; INSERT INTO t VALUES (zeroblob(4092 * 14 + 10))")
+        header = f"stat -c %s app.db; {commit}; dd if=app.db of=copy.db bs=65536 count=1 status=none"
+        done = machine.run("sh", "-ec", header, options=MOUNT)
+        assert (done.stdout, done.stderr) == ("65536\n", "")
+
+
+def copy_follows_the_stat_of_another_thread(workspace):
+    """As in Node. After a slow commit, the size is too old, and the copy fails. A commit of the program itself is always in its copy."""
+    size = "size = pool.submit(os.path.getsize, 'app.db').result()"
+    grow = "INSERT INTO t VALUES (zeroblob(50000))"
+    with machines(workspace, 1) as (_, (machine,)):
+        machine.sql("CREATE TABLE t AS SELECT zeroblob(50000) AS x")
+        program, writer = start_python(machine), start_python(machine)
+        assert ask(program, "import concurrent.futures; pool = concurrent.futures.ThreadPoolExecutor(1); db = connect()") == "ok"
+
+        def is_copied():
+            assert ask(program, size) == ask(writer, f"connect().execute('{grow}')") == "ok"
+            answer = ask(program, "file = open('app.db', 'rb', 0); open('copy.db', 'wb', 0).write(file.read(size)); file.close()")
+            assert answer in ("ok", "Stale file handle")
+            return answer == "ok"
+
+        wait_until(is_copied, "a commit that takes less than 250 ms")
+        assert machine.call("sqlite3", "copy.db", "PRAGMA integrity_check").stdout == "ok\n"
+        assert ask(program, f"{size}; db.execute('{grow}'); shutil.copyfileobj(open('app.db', 'rb'), open('copy.db', 'wb', 0))") == "ok"
+        assert machine.call("sqlite3", "copy.db", "SELECT count(*) FROM t").stdout.split() == machine.sql("SELECT count(*) FROM t")
 
 
 def locks_exclude_other_launchers(workspace):
@@ -244,6 +273,7 @@ def unknown_database_is_not_empty(workspace):
 
 SHORT = prepared(need_mount, first_write_creates_the_database, program_cannot_replace_its_path)
 SLOW = prepared(need_mount, creators_take_turns, path_is_replaced_from_outside, file_copy_has_one_snapshot, unknown_database_is_not_empty,
-                copy_has_the_size_that_was_asked, copy_by_an_old_size_fails, locks_exclude_other_launchers, launchers_share_the_names_of_the_wal)
+                copy_has_the_size_that_was_asked, copy_by_an_old_size_fails, copy_follows_the_stat_of_another_thread,
+                locks_exclude_other_launchers, launchers_share_the_names_of_the_wal)
 # The thread sanitizer starts a thread, and a process with threads gets no user namespace.
 SCENES = scenes(*SHORT, slow=SLOW + prepared(need_mount, confined_programs_find_their_file), memory=True, threads=SHORT + SLOW)

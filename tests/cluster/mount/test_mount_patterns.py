@@ -85,6 +85,16 @@ def nothing_seems_shared_with_other_launchers(workspace):
         assert finish(first) == finish(second) == 0
 
 
+def lock_on_a_folder_is_reported(workspace):
+    """The innocent program locks a file there, and a folder elsewhere. It begins first, so its launcher has looked as often."""
+    locks = "import fcntl; [fcntl.flock(os.open(name, os.O_RDONLY), fcntl.LOCK_EX) for name in {}]"
+    with machines(workspace, 3) as (_, (machine, innocent, _)):
+        assert ask(start_python(innocent, db="data/*.db"), "open('data/lock', 'w').close(); " + locks.format(["data/lock", "."])) == "ok"
+        assert ask(start_python(machine, db="data/*.db"), locks.format(["data"])) == "ok"
+        machine.wait_for_log("has locked a folder")
+        assert "has locked a folder" not in innocent.log()
+
+
 def template_is_imported_or_refused(workspace):
     program = PYTHON, "-c", ("import shutil, sqlite3, sys; shutil.copy('template', sys.argv[1]); "
                              "sqlite3.connect(sys.argv[1]).executescript('UPDATE t SET x = 8')")
@@ -112,5 +122,5 @@ def files_have_the_rights_of_their_user(workspace):
 
 SCENES = scenes(*prepared(need_mount, other_files_stay_local),
                 slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
-                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user),
+                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user, lock_on_a_folder_is_reported),
                 memory=True)

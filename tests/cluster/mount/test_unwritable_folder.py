@@ -68,18 +68,20 @@ def other_files_are_shared(workspace):
 
 
 def rename_between_subfolders_is_refused(workspace):
-    moves = ("import os, sqlite3; sqlite3.connect('plain/app.db').execute('SELECT * FROM t'); "
-             "open('plain/sub/a', 'w'); os.rename('plain/sub/a', '{}')")
     with with_folder(workspace) as machine:
         machine.call("install", "-d", "-o", str(NOBODY), "data/other")
         program = start(machine, OTHER_USER)
         assert ask(program, "open('data/sub/a', 'w').close(); os.rename('data/sub/a', 'data/other/a')") == "Invalid cross-device link"
         assert finish(program) == 0 and f"make {machine.path('data')} writable" in machine.log()
-        machine.call("sh", "-ec", f"mkdir -m 755 plain; install -d -o {NOBODY} plain/sub plain/other; "
-                                  "sqlite3 plain/app.db 'CREATE TABLE t(x)'; chmod 644 plain/app.db")
-        check = "unshare", "-m", "sh", "-ec", f'{OTHER_USER} bin/hiqlite run --check --mount --db plain/app.db -- "$@"', "sh", PYTHON, "-c"
-        assert "make that folder writable" in machine.call(*check, moves.format("plain/other/a"), code=1).stderr
-        assert "Result: ready" in machine.call(*check, moves.format("plain/sub/b")).stderr
+
+
+def plain_file_is_not_imported(workspace):
+    with with_folder(workspace) as machine:
+        machine.call("sh", "-ec", "mkdir -m 755 plain; sqlite3 plain/b.db 'CREATE TABLE t(x)'; chmod 644 plain/b.db")
+        for option in "--check", "-c {} --data-dir node --import":
+            launcher = f"{OTHER_USER} bin/hiqlite run {option} --mount --db plain/b.db -- sqlite3 plain/b.db .tables"
+            assert "is not writable" in machine.call("unshare", "-m", "sh", "-ec", launcher, code=None).stderr, option
+        assert not os.path.exists(machine.path("node/db/b.db")) and os.path.exists(machine.path("node/db/app.db"))
 
 
 def volume_below_a_read_only_folder(workspace):
@@ -93,4 +95,5 @@ def volume_below_a_read_only_folder(workspace):
         assert finish(program) == 0 and machine.is_placeholder("data/sub/b.db") and "is not writable" not in machine.log(), machine.log()
 
 
-SCENES = scenes(slow=prepared(need_mount, other_files_are_shared, rename_between_subfolders_is_refused, volume_below_a_read_only_folder), memory=True)
+SCENES = scenes(slow=prepared(need_mount, other_files_are_shared, rename_between_subfolders_is_refused, plain_file_is_not_imported,
+                              volume_below_a_read_only_folder), memory=True)

@@ -214,6 +214,7 @@ def what_the_mount_refuses(workspace):
         (["--db", "site/app.db"], "os.system('mkdir site') == 0 or exit(1)", "If an installer wants to create it"),
         (folder, f"{read}; shutil.copy('data/app.db', 'data/copy.db')", "Give --import"),
         (folder, f"{read}; {maps})", "makes a shared mapping of"),
+        (folder, f"{read}; os.system('flock data true')", "would exclude no other launcher"),
         (folder, f"{read}; os.mkfifo('data/pipe')", "creates the pipe"),
         (folder, f"{read}; os.system('tar --one-file-system -cf /dev/null .')", "would leave it out"),
         (["--db", "data/new.db"], "shutil.copy('template', 'data/new.db'); sql('SELECT * FROM t', 'data/new.db')", "adopt it with --import"),
