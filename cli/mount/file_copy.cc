@@ -102,6 +102,14 @@ void FileCopy::note_read(std::int64_t offset, std::int64_t wanted, base::Bytes& 
   read_until_ = std::max(read_until_, offset + std::ssize(out));
 }
 
+// A round length may be that of one part.
+void FileCopy::note_whole_length(std::int64_t length) {
+  const base::MutexLock lock(mutex_);
+  const bool is_told =
+      told_.to_opener.contains(length) || (told_.to_others.contains(length) && length % kRoundLength != 0);
+  whole_length_ = is_told ? length : 0;
+}
+
 // SQLite reads the page again behind the open. If that has not reached the mount, SQLite would commit to a WAL on disk.
 int FileCopy::read_first_page(base::Bytes& out) {
   const base::MutexLock lock(mutex_);
@@ -124,12 +132,13 @@ void FileCopy::restart() {
   snapshot_.reset();
   is_chosen_ = is_of_stat_ = may_be_sqlite_ = is_at_told_size_ = false;
   begun_version_ = 0;
-  read_until_ = 0;
+  read_until_ = whole_length_ = 0;
 }
 
 FileCopy::Outcome FileCopy::outcome() {
   const base::MutexLock lock(mutex_);
   if (!is_chosen_) return Outcome::kNoCopy;
+  if (whole_length_ != 0 && whole_length_ < snapshot_->size) return Outcome::kMalformed;
   return read_until_ >= snapshot_->size ? Outcome::kComplete
          : is_at_told_size_             ? Outcome::kMalformed
                                         : Outcome::kNoCopy;

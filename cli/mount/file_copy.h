@@ -42,6 +42,8 @@ class FileCopy {
   Extent extent();
   // `out` is zeros, and gets shorter at the end of the file.
   int read(std::int64_t offset, base::Bytes& out);
+  // The reader wants so many bytes, whatever its reads say. 0: that is not known.
+  void note_whole_length(std::int64_t length);
   // Page 1 for a SQLite that has locked the file, and opens its WAL next. It needs no quorum.
   int read_first_page(base::Bytes& out);
   // The reader has taken a lock, so what follows must be fresh.
@@ -66,9 +68,10 @@ class FileCopy {
   bool may_be_sqlite_ GUARDED_BY(mutex_) = false;       // it has read the header as sqlite3_open() does
   std::uint64_t begun_version_ GUARDED_BY(mutex_) = 0;  // of the first bytes, while no snapshot is chosen
   ToldSizes told_ GUARDED_BY(mutex_);
-  std::int64_t read_until_ GUARDED_BY(mutex_) = 0;   // without a gap
-  std::int64_t last_wanted_ GUARDED_BY(mutex_) = 0;  // the length of the last read
-  bool is_at_told_size_ GUARDED_BY(mutex_) = false;  // the last read has reached one
+  std::int64_t read_until_ GUARDED_BY(mutex_) = 0;    // without a gap
+  std::int64_t last_wanted_ GUARDED_BY(mutex_) = 0;   // the length of the last read
+  std::int64_t whole_length_ GUARDED_BY(mutex_) = 0;  // a told size, or 0
+  bool is_at_told_size_ GUARDED_BY(mutex_) = false;   // the last read has reached one
 };
 
 }  // namespace cli::mount

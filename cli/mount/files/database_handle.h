@@ -14,6 +14,9 @@ class DatabaseHandle final : public Handle, public std::enable_shared_from_this<
   DatabaseHandle(std::shared_ptr<DatabaseFile> file, std::shared_ptr<Place> place, pid_t process);
 
   int read(std::int64_t offset, base::Bytes& out) override { return connection_.read(File::kDatabase, offset, out); }
+  void note_cached_read(const Requester& requester) override {
+    connection_.copy().note_whole_length(length_of_sendfile(requester.thread).value_or(0));
+  }
   int write(const Requester& requester, std::int64_t offset, base::ByteView bytes) override {
     return write(File::kDatabase, requester, offset, bytes);
   }

@@ -237,6 +237,7 @@ void on_read(fuse_req_t request, fuse_ino_t, size_t length, off_t offset, fuse_f
   const SharedHandle handle = handle_of(file);
   Call call(request);
   base::Bytes out(length);
+  if (file->lock_owner == 0 && offset == 0) handle->note_cached_read(call.requester);
   int error = handle->read(offset, out);
   // A read without an owner fills the kernel's cache, which takes a short one for the end of the file.
   for (bool is_more = file->lock_owner == 0; is_more && error == 0 && out.size() < length;) {

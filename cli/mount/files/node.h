@@ -33,6 +33,8 @@ class Handle {
   [[nodiscard]] virtual bool is_cached() const { return false; }
   // `out` is zeros, and gets shorter at the end of the file.
   virtual int read(std::int64_t /*offset*/, base::Bytes& /*out*/) { return EBADF; }
+  // The kernel reads the first bytes into its cache. It reads ahead, so the reads do not show where the requester stops.
+  virtual void note_cached_read(const Requester&) {}
   virtual int write(const Requester&, std::int64_t /*offset*/, base::ByteView) { return EBADF; }
   virtual int truncate(const Requester&, std::int64_t /*size*/) { return EPERM; }
   virtual int allocate(int mode, std::int64_t /*offset*/, std::int64_t /*length*/) { return mode == 0 ? 0 : EINVAL; }

@@ -144,6 +144,11 @@ std::optional<int> flags_of_open(pid_t thread) {
   return call.number == SYS_openat ? std::optional(static_cast<int>(call.arguments[2])) : std::nullopt;
 }
 
+std::optional<std::int64_t> length_of_sendfile(pid_t thread) {
+  const SystemCall call = present_call(thread);
+  return call.number == SYS_sendfile ? std::optional(static_cast<std::int64_t>(call.arguments[3])) : std::nullopt;
+}
+
 bool is_in_stat(pid_t thread) {
   const SystemCall call = present_call(thread);
 #ifdef SYS_stat

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 #include <sys/types.h>
 
+#include <cstdint>
 #include <functional>
 #include <optional>
 #include <string>
@@ -33,8 +34,9 @@ bool is_dying(pid_t thread);
 // It runs an archiver with the option --one-file-system, which then leaves such a file out without a word.
 bool skips_other_device(pid_t thread, mode_t type);
 
-// FUSE passes neither of these on. Nothing: the thread is in another call, or may not be inspected.
+// FUSE passes none of these on. Nothing: the thread is in another call, or may not be inspected.
 std::optional<int> flags_of_open(pid_t thread);
+std::optional<std::int64_t> length_of_sendfile(pid_t thread);
 // It is in stat(), and not in lstat() or a call for which the kernel itself asks. True also if it may not be inspected.
 bool is_in_stat(pid_t thread);
 

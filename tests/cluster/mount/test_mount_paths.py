@@ -144,6 +144,7 @@ def copy_by_an_old_size_fails(workspace):
     stale, size = "Stale file handle", "size = os.path.getsize('app.db')"
     grow = "os.system('sqlite3 app.db \"INSERT INTO t VALUES (zeroblob(4000))\"')"
     start, buffered = "file = open('app.db', 'rb', 0)", "[file.read(8192) for _ in range(0, size, 8192)]"
+    send = "os.sendfile(os.open('sent', os.O_WRONLY | os.O_CREAT), file.fileno(), 0, size)"
     with machines(workspace, 1) as (_, (machine,)):
         program = start_python(machine)
         assert ask(program, "import concurrent.futures; pool = concurrent.futures.ThreadPoolExecutor(); db = connect()") == "ok"
@@ -157,6 +158,8 @@ def copy_by_an_old_size_fails(workspace):
                               (f"size = int(os.popen('wc -c <app.db').read()); {grow}; {start}; file.read(size)", stale),
                               (f"{size}; [({grow}, os.stat('app.db')) for _ in range(12)]; {start}; file.read(size)", stale),
                               (f"{size}; {grow}; {start}; [file.read(65536) for _ in range(0, size, 65536)]", stale),
+                              (f"{size}; {grow}; {start}; {send}", stale),
+                              (f"{start}; {size}; {send}", "ok"),
                               (f"{size}; {grow}; {start}; file.read(8192); file.read(8192)", "ok"),
                               (f"{size}; {grow}; {start}; file.read(size + 100)", "ok"),
                               (f"{size}; {grow}; one(connect('file:app.db?immutable=1', uri=True), 'SELECT count(*) FROM t'); {start}", "ok")):
@@ -165,7 +168,7 @@ def copy_by_an_old_size_fails(workspace):
         by_parts = f"{start}; open('copy.db', 'wb', 0).write(b''.join(iter(lambda: file.read(8192), b''))); file.close()"
         for copy in [by_parts] * 2 + ["shutil.copyfile('app.db', 'copy.db')"] * 16:
             assert ask(program, f"{size}; {grow}; {copy}; assert open('copy.db', 'rb').read() == open('app.db', 'rb').read()") == "ok", copy
-        assert finish(program) == 0 and machine.log().count("its copy is malformed") == 8, machine.log()
+        assert finish(program) == 0 and machine.log().count("its copy is malformed") == 9, machine.log()
         commit = "sqlite3 app.db 'INSERT INTO t VALUES (zeroblob(200000))'"
         ignores = f"size=$(stat -c %s app.db); {commit}; head -c $size app.db >copy.db; sha256sum app.db"
         assert "has made a malformed copy of app.db" in machine.run("sh", "-c", ignores, options=MOUNT, code=1).stderr
