@@ -259,6 +259,11 @@ void MountUses::note_shared_mapping(int fd) {
     remember(specials_, std::pair(path, "makes a shared mapping of "));
 }
 
+void MountUses::note_flock(const std::string& path) {
+  if (std::error_code gone; fs::is_directory(path, gone))
+    remember(specials_, std::pair(path, "takes a lock that would exclude no other launcher, on the folder "));
+}
+
 void MountUses::note_removal(const std::string& path) {
   if (has_content(path)) refuse(path, kRemoves);
 }
@@ -357,10 +362,7 @@ void MountUses::note(pid_t thread, const TracedCall& call) {
         note_shared_mapping(static_cast<int>(arguments[4]));
       return;
     case SYS_flock:
-      if (std::error_code gone; fs::is_directory(file_of(fd), gone))
-        remember(specials_,
-                 std::pair(file_of(fd), "takes a lock that would exclude no other launcher, on the folder "));
-      return;
+      return note_flock(file_of(fd));
     case SYS_mknodat:
       return remember(specials_, std::pair(path_at(arguments[0], arguments[1]), "creates the pipe "));
     case SYS_setxattr:

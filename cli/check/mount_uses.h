@@ -50,6 +50,7 @@ class MountUses {
   void note_write(int fd, std::uint64_t offset);
   void note_own_use(int fd, const char* why);
   void note_shared_mapping(int fd);
+  void note_flock(const std::string& path);
   void note_removal(const std::string& path);
   void note_move(const std::string& from, const std::string& to);
   void note_bind(std::uint64_t address, std::uint64_t length);

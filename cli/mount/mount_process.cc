@@ -58,8 +58,8 @@ void warn_of_subfolders(const std::string& folder) {
   std::error_code failed;
   for (std::filesystem::directory_iterator at(folder, failed), end; at != end; at.increment(failed))
     if (!at->is_symlink(failed) && at->is_directory(failed) && !is_unwritable(at->path()))
-      return say(folder + " is not writable, so each of its subfolders is a mount. A rename into " +
-                 at->path().string() + " or out of it fails; make " + folder + " writable to avoid that");
+      return say(folder +
+                 " is not writable, so a rename into or out of a subfolder fails; make it writable to avoid that");
 }
 
 class MountProcess {

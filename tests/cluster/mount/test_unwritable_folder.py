@@ -72,7 +72,7 @@ def rename_between_subfolders_is_refused(workspace):
         machine.call("install", "-d", "-o", str(NOBODY), "data/other")
         program = start(machine, OTHER_USER)
         assert ask(program, "open('data/sub/a', 'w').close(); os.rename('data/sub/a', 'data/other/a')") == "Invalid cross-device link"
-        assert finish(program) == 0 and f"make {machine.path('data')} writable" in machine.log()
+        assert finish(program) == 0 and f"{machine.path('data')} is not writable, so a rename" in machine.log()
 
 
 def plain_file_is_not_imported(workspace):
