@@ -188,6 +188,7 @@ def copy_follows_the_stat_of_another_thread(workspace):
         assert ask(program, "import concurrent.futures; pool = concurrent.futures.ThreadPoolExecutor(1); db = connect()") == "ok"
 
         def is_copied():
+            assert ask(program, "open('app.db').close()") == "ok"  # it ends the stat() of this thread's SQLite
             assert ask(program, size) == ask(writer, f"connect().execute('{grow}')") == "ok"
             answer = ask(program, "file = open('app.db', 'rb', 0); open('copy.db', 'wb', 0).write(file.read(size)); file.close()")
             assert answer in ("ok", "Stale file handle")
