@@ -23,6 +23,7 @@
 #include "cli/mount/file_lock.h"
 #include "cli/mount/files/requester.h"
 #include "cli/run/database_header.h"
+#include "cli/run/mapped_path.h"
 
 namespace cli {
 namespace {
@@ -73,8 +74,6 @@ bool is_admitted(const std::string& status, const std::string& database) {
   const auto owner = base::owner_of(fs::path(database).parent_path());
   return user == 0 || user == ::geteuid() || (owner && owner->user == user);
 }
-
-bool is_within(const std::string& path, const std::string& folder) { return (path + "/").starts_with(folder + "/"); }
 
 template <class Set, class Value>
 void remember(Set& set, Value value) {
@@ -399,7 +398,7 @@ std::string MountUses::objection_to(const std::string& database, bool is_member)
   if (const auto found = refusals_.find(database); found != refusals_.end()) return found->second;
   if (skips_file_) return kSkips;
   for (const std::string& folder : moved_folders_)
-    if (is_within(database, folder)) return "renames the folder " + folder + " above it; leave that folder in place";
+    if (is_below(database, folder)) return "renames the folder " + folder + " above it; leave that folder in place";
   if (const auto first = page_sizes_.find(database);
       first != page_sizes_.end() && first->second != page_size_of(database))
     return "changes its page size, which is fixed at the creation";
@@ -410,13 +409,13 @@ std::string MountUses::objection_to(const std::string& database, bool is_member)
 
 std::string MountUses::objection_to_folder(const std::string& folder) const {
   for (const auto& [from, to] : moves_)
-    if (is_within(from, folder) != is_within(to, folder))
+    if (is_below(from, folder) != is_below(to, folder))
       return ("renames or links a file from " + from)
           .append(" to ")
           .append(to)
           .append(", which are two file systems there");
   for (const auto& [path, what] : specials_)
-    if (is_within(path, folder)) return what + path + "; put that elsewhere";
+    if (is_below(path, folder)) return what + path + "; put that elsewhere";
   return skips_folder_ ? kSkips : "";
 }
 

@@ -151,6 +151,11 @@ int Connection::lock(File file, const FileLock& lock) {
   return error;
 }
 
+bool Connection::has_asked_for_journal() {
+  const base::MutexLock lock(mutex_);
+  return wal_.has_plain_busy();
+}
+
 void Connection::end_need_of_wal() {
   if (!mutex_.try_lock()) return;  // it is in a call
   if (needs_wal_since_ != 0) provide(Need::kNothing);
@@ -191,7 +196,6 @@ int Connection::read_database(std::int64_t offset, base::Bytes& out) {
   if (mode_ == Mode::kLeavingWal) {
     provide(Need::kNothing);
     wal_.use_plain_busy();
-    has_asked_for_journal_ = true;
   }
   // PRAGMA journal_mode reads only page 1, and then unlocks.
   if (mode_ == Mode::kLeavingWal ? offset >= std::int64_t{kPageSizeMin} : mode_ == Mode::kWal && !wal_.has_read_lock())

@@ -47,7 +47,7 @@ class Connection {
 
   FileCopy& copy() { return copy_; }
   [[nodiscard]] bool is_writing() const { return is_writing_; }
-  [[nodiscard]] bool has_asked_for_journal() const { return has_asked_for_journal_; }  // by PRAGMA journal_mode
+  bool has_asked_for_journal();  // by PRAGMA journal_mode
   // When to call tick(), after a lock. 0: never.
   [[nodiscard]] base::Micros tick_at() const { return tick_at_; }
   void tick();
@@ -89,7 +89,6 @@ class Connection {
   Need need_ GUARDED_BY(mutex_) = Need::kNothing;
   Extent extent_ GUARDED_BY(mutex_);  // the last one that it has shown
   std::atomic<bool> is_writing_ = false;
-  std::atomic<bool> has_asked_for_journal_ = false;
   std::atomic<base::Micros> tick_at_ = 0;
   std::atomic<base::Micros> needs_wal_since_ = 0;
   std::atomic<base::Micros> reads_empty_since_ = 0;

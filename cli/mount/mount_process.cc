@@ -50,8 +50,6 @@ base::Result<std::string> make_mount_point(const std::string& data_dir) {
                           "cannot create " + data_dir + kOwnFolder + ": " + std::strerror(errno));
 }
 
-bool is_below(const std::string& path, const std::string& folder) { return (path + "/").starts_with(folder + "/"); }
-
 // On a read-only file system, a writable subfolder is a mount anyway.
 void warn_of_subfolders(const std::string& folder) {
   if (is_unwritable(folder) && errno == EROFS) return;

@@ -21,6 +21,7 @@ class WalMode {
   void reset();
   // The program has asked for a rollback journal, and expects the plain SQLITE_BUSY of that mode.
   void use_plain_busy() { has_plain_busy_ = true; }
+  [[nodiscard]] bool has_plain_busy() const { return has_plain_busy_; }
   int lock(const FileLock& lock);
   int read(std::int64_t offset, base::MutableByteView out);
   int write(std::int64_t offset, base::ByteView bytes);

@@ -208,7 +208,7 @@ base::Status check_links(const MappedPath& mapped, const std::string& data_dir) 
   const auto user = user_for_root(data_dir);
   if (!user) return {};
   std::error_code missing;
-  fs::path folder = fs::path(mapped.place()).parent_path();
+  fs::path folder = mapped.folder();
   while (!fs::exists(folder, missing)) folder = folder.parent_path();
   for (fs::path part = mapped.path; part.has_relative_path(); part = part.parent_path())
     if (struct stat info{}; ::lstat(part.c_str(), &info) == 0 && S_ISLNK(info.st_mode) && info.st_uid == user->user &&
@@ -218,6 +218,8 @@ base::Status check_links(const MappedPath& mapped, const std::string& data_dir) 
                                                            ", where that user may not write; root does not follow it");
   return {};
 }
+
+bool is_below(const std::string& path, const std::string& folder) { return (path + "/").starts_with(folder + "/"); }
 
 bool is_unwritable(const std::string& folder) {
   return ::faccessat(AT_FDCWD, folder.c_str(), W_OK, AT_EACCESS) != 0 &&

@@ -47,6 +47,8 @@ base::Result<std::vector<MappedPath>> files_of(const std::vector<MappedPath>& pa
                                                const Names& known = {}, const FindFiles& find = files_on_disk);
 // kPermission: root would follow a link of the node's user to a folder that is not that user's.
 base::Status check_links(const MappedPath& mapped, const std::string& data_dir);
+// By their text. True also for the folder itself. Any thread.
+bool is_below(const std::string& path, const std::string& folder);
 // It exists, and this process can create no file in it; errno says why. Any thread.
 bool is_unwritable(const std::string& folder);
 // Whether that database is the one of the file, or one of the pattern. Any thread.

@@ -73,7 +73,7 @@ std::vector<std::string> Preloading::environment(const std::string& data_dir, co
   for (const vfs::Mapping& mapping : mappings) {
     if (!is_check) sql += ", " + exec::quoted_text(vfs::uri_of(mapping));
     const MappedPath mapped{.path = mapping.path, .pattern = mapping.pattern};
-    const fs::path folder = mapped.is_pattern() ? fs::path(mapped.place()) : fs::path(mapped.place()).parent_path();
+    const fs::path folder = mapped.is_pattern() ? mapped.place() : mapped.folder();
     if (std::error_code error; !fs::exists(folder, error)) folders += folder.string() + "\n";
     if (mapped.is_pattern())
       patterns += mapped.shell_pattern() + "\n";

@@ -104,8 +104,7 @@ Resetter::Resetter(const Parsed& parsed, std::vector<MappedPath> paths, std::str
 // Whoever has made such a copy takes it for a backup. Empty: there is none.
 std::string Resetter::copy_beside(const MappedPath& mapped) const {
   std::error_code error;
-  for (std::filesystem::directory_iterator at(std::filesystem::path(mapped.place()).parent_path(), error), end;
-       !error && at != end; at.increment(error)) {
+  for (std::filesystem::directory_iterator at(mapped.folder(), error), end; !error && at != end; at.increment(error)) {
     std::string file = at->path().string();
     if (vfs::look_at(file) != vfs::AtPath::kPlaceholder ||
         at->path().filename().string().starts_with(vfs::kSparePrefix))
@@ -122,8 +121,7 @@ std::string Resetter::folder_identity(const MappedPath& mapped) const {
   const auto pattern = std::find_if(paths_.begin(), paths_.end(), [&mapped](const MappedPath& each) {
     return mapped.is_member && each.is_pattern() && maps(each, mapped.name);
   });
-  const std::string folder =
-      pattern != paths_.end() ? pattern->place() : std::filesystem::path(mapped.place()).parent_path().string();
+  const std::string folder = pattern != paths_.end() ? pattern->place() : mapped.folder();
   struct statx info {};
   if (::statx(AT_FDCWD, folder.c_str(), 0, STATX_INO | STATX_BTIME, &info) != 0 || (info.stx_mask & STATX_BTIME) == 0)
     return {};

@@ -440,7 +440,7 @@ base::Result<Ending> launch(const Parsed& parsed, const std::vector<MappedPath>&
     return base::make_error(base::Code::kPermission, "data_dir \"" + config.data_dir + "\": " + error.message());
   for (const MappedPath& mapped : paths)
     if (const auto own = file_at({mapped}, data_dir + "/db/" + config.filename_db);
-        (mapped.place() + "/").starts_with(data_dir + "/db/") || !own || *own)
+        is_below(mapped.place(), data_dir + "/db") || !own || *own)
       return base::make_error(base::Code::kArgument,
                               "--db " + mapped.given + " is a file of the node; give the path that the program opens");
   HQL_ASSIGN(files, files_of(paths, {}));

@@ -204,9 +204,8 @@ class CoveredFolders::FolderNode final : public PlainNode {
 
   [[nodiscard]] bool is_of_pattern(const std::string& place) const {
     const auto& paths = all_.files_.settings.paths;
-    return std::any_of(paths.begin(), paths.end(), [&](const MappedPath& each) {
-      return each.is_pattern() && (place + "/").starts_with(each.place() + "/");
-    });
+    return std::any_of(paths.begin(), paths.end(),
+                       [&](const MappedPath& each) { return each.is_pattern() && is_below(place, each.place()); });
   }
 
   // The kernel serves such a file by itself, with no request.

@@ -138,7 +138,7 @@ int DatabaseHandle::lock_for_sqlite(File file, const Requester& requester, const
                             lock.start == (file == File::kDatabase ? FileLock::kReservedByte : FileLock::kWrite);
   if (begins_write && !place_->locks().begin_write(lock.process)) return EAGAIN;
   if (begins_write) writer_ = lock.process;
-  if (begins_write && connection_.has_asked_for_journal() && file_->all.settings.paths.size() > 1)
+  if (begins_write && file_->all.settings.paths.size() > 1 && connection_.has_asked_for_journal())
     file_->database.tell(
         "the program has asked for a rollback journal, but the mount uses WAL mode. A transaction that also writes an "
         "attached database commits each by itself");

@@ -125,7 +125,7 @@ bool is_dying(pid_t thread) {
 }
 
 bool skips_other_device(pid_t thread, mode_t type) {
-  const std::string name = read_proc(thread, "comm");
+  const std::string name = name_of_process(thread);
   const bool skips_files = name == "restic\n" || name == "borg\n";
   if (!skips_files && !(S_ISDIR(type) && (name == "tar\n" || name == "rsync\n" || name == "cp\n"))) return false;
   std::istringstream words(read_proc(thread, "cmdline"));
