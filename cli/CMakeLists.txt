@@ -8,9 +8,9 @@ add_executable(hiqlite
     join/settings_command.cc join/token_command.cc
     mount/connection.cc mount/database.cc mount/file_copy.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
     mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/use_watch.cc mount/wal_mode.cc
-    mount/unwritable_folder.cc
+    mount/call_filter.cc mount/interceptor.cc
     mount/files/bound_file.cc mount/files/covered_folder.cc mount/files/database_file.cc mount/files/database_handle.cc mount/files/file_locks.cc
-    mount/files/member_node.cc mount/files/place.cc mount/files/plain_node.cc mount/files/requester.cc
+    mount/files/member_node.cc mount/files/place.cc mount/files/plain_node.cc mount/files/requester.cc mount/files/virtual_place.cc
     ready/ready_check.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc

@@ -20,6 +20,7 @@
 #include "base/file_names.h"
 #include "base/os/file_owner.h"
 #include "base/os/posix_env.h"
+#include "cli/mount/call_filter.h"
 #include "cli/mount/file_lock.h"
 #include "cli/mount/files/requester.h"
 #include "cli/run/database_header.h"
@@ -259,8 +260,7 @@ void MountUses::note_shared_mapping(int fd) {
 }
 
 void MountUses::note_flock(const std::string& path) {
-  if (std::error_code gone; fs::is_directory(path, gone))
-    remember(specials_, std::pair(path, "takes a lock that would exclude no other launcher, on the folder "));
+  if (std::error_code gone; fs::is_directory(path, gone)) remember(locked_folders_, path);
 }
 
 void MountUses::note_removal(const std::string& path) {
@@ -416,6 +416,12 @@ std::string MountUses::objection_to_folder(const std::string& folder) const {
           .append(", which are two file systems there");
   for (const auto& [path, what] : specials_)
     if (is_below(path, folder)) return what + path + "; put that elsewhere";
+  const auto is_served = [&folder](const std::string& path) { return is_below(path, folder); };
+  if (const auto locked = std::find_if(locked_folders_.begin(), locked_folders_.end(), is_served);
+      locked != locked_folders_.end() &&
+      !(mount::CallFilter::is_possible() && mount::CallFilter::can_copy_descriptors()))
+    return "takes a lock that would exclude no other launcher, on the folder " + *locked +
+           "; that needs Linux 5.14, and the system calls seccomp and pidfd_getfd";
   return skips_folder_ ? kSkips : "";
 }
 

@@ -81,8 +81,9 @@ class MountUses {
   std::map<std::string, std::string> page_sizes_;  // the first that each database had
   std::set<std::string> moved_folders_;
   std::set<std::pair<std::string, std::string>> moves_;  // the two folders of a rename or a link
-  std::map<std::string, const char*> specials_;          // what a served folder cannot have
-  bool skips_file_ = false;                              // of another device
+  std::set<std::string> locked_folders_;
+  std::map<std::string, const char*> specials_;  // what a served folder cannot have
+  bool skips_file_ = false;                      // of another device
   bool skips_folder_ = false;
   int low_port_ = 0;
 };

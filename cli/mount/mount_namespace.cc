@@ -55,13 +55,6 @@ bool set_propagation(const std::string& path, unsigned long kind) {
   return ::mount("", path.c_str(), "", kind, "") == 0;
 }
 
-// It asks no FUSE file system. 0: the path leads nowhere.
-dev_t device_of(const std::string& path) {
-  struct statx info {};
-  if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) != 0) return 0;
-  return makedev(info.stx_dev_major, info.stx_dev_minor);
-}
-
 // Each id of this process's user namespace, as itself.
 std::string all_ids(const char* map) {
   std::ifstream lines(map);
@@ -228,19 +221,25 @@ base::Result<MountNamespace::Folder> MountNamespace::cover_folder(const std::str
   return Folder{path, real};
 }
 
-// When the entry is replaced, FUSE gives its name another inode, and the kernel ends the mount. So the target is found first.
 int MountNamespace::uncover(const Folder& folder, const std::string& name) {
   return run_on(*lane_, [&] {
     const Descriptor target(::open((folder.path + "/" + name).c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-    struct stat info {};
-    if (target.get() < 0 || ::fstat(target.get(), &info) != 0) return errno;
-    if (info.st_dev != files_device_ || S_ISLNK(info.st_mode)) return 0;
     const Descriptor source(::openat(folder.fd, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-    return source.get() >= 0 &&
+    return target.get() >= 0 && source.get() >= 0 &&
                    ::mount(name_of(source.get()).c_str(), name_of(target.get()).c_str(), "", MS_BIND | MS_REC, "") == 0
                ? 0
                : errno;
   });
+}
+
+void MountNamespace::run(const std::function<void()>& work) {
+  run_on(*lane_, [&work] { return work(), 0; });
+}
+
+Descriptor MountNamespace::open(const SharedNode& node) const {
+  Descriptor file(::open((own_point() + "/.files/" + offer(node)).c_str(), O_RDWR | O_CLOEXEC));
+  offer(nullptr);
+  return file;
 }
 
 bool MountNamespace::covers(const std::string& path) {
@@ -250,6 +249,12 @@ bool MountNamespace::covers(const std::string& path) {
 // The lane shares it with the main thread.
 void MountNamespace::change_directory(const std::string& path) {
   run_on(*lane_, [&path] { return ::chdir(path.c_str()); });
+}
+
+dev_t device_of(const std::string& path) {
+  struct statx info {};
+  if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) != 0) return 0;
+  return makedev(info.stx_dev_major, info.stx_dev_minor);
 }
 
 bool is_on_mount(const std::string& path) {

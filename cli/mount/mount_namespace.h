@@ -64,6 +64,10 @@ class MountNamespace {
   // Shows what is on disk at `name` in a covered folder, with the mounts below it. Returns 0 or an errno.
   int uncover(const Folder& folder, const std::string& name);
   bool covers(const std::string& path);
+  // On the thread that may touch the file system. It has copies of the descriptors that were open at start().
+  void run(const std::function<void()>& work);
+  // Within run().
+  [[nodiscard]] Descriptor open(const SharedNode& node) const;
   // Of the thread that has entered.
   void change_directory(const std::string& path);
 
@@ -84,6 +88,8 @@ class MountNamespace {
   int pin_count_ = 0;
 };
 
+// It asks no FUSE file system. 0: the path leads nowhere.
+dev_t device_of(const std::string& path);
 // The path, or the nearest folder above it, is served by a launcher's mount.
 bool is_on_mount(const std::string& path);
 // Such as those that systemd gives to a service. They end in a user namespace.

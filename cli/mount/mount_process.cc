@@ -10,10 +10,10 @@
 #include <sysexits.h>
 
 #include <algorithm>
+#include <array>
 #include <csignal>
 #include <cstring>
 #include <filesystem>
-#include <map>
 #include <utility>
 #include <vector>
 
@@ -24,9 +24,9 @@
 #include "cli/mount/files/bound_file.h"
 #include "cli/mount/files/covered_folder.h"
 #include "cli/mount/files/file_system.h"
+#include "cli/mount/interceptor.h"
 #include "cli/mount/mount_namespace.h"
 #include "cli/mount/mounting.h"
-#include "cli/mount/unwritable_folder.h"
 #include "cli/mount/use_watch.h"
 #include "cli/run/child.h"
 #include "vfs/mapped/placeholder.h"
@@ -50,15 +50,8 @@ base::Result<std::string> make_mount_point(const std::string& data_dir) {
                           "cannot create " + data_dir + kOwnFolder + ": " + std::strerror(errno));
 }
 
-// On a read-only file system, a writable subfolder is a mount anyway.
-void warn_of_subfolders(const std::string& folder) {
-  if (is_unwritable(folder) && errno == EROFS) return;
-  std::error_code failed;
-  for (std::filesystem::directory_iterator at(folder, failed), end; at != end; at.increment(failed))
-    if (!at->is_symlink(failed) && at->is_directory(failed) && !is_unwritable(at->path()))
-      return say(folder +
-                 " is not writable, so a rename into or out of a subfolder fails; make it writable to avoid that");
-}
+// Then its database exists, and SQLite needs no -journal.
+bool has_placeholder(const MappedPath& mapped) { return vfs::look_at(mapped.place()) == vfs::AtPath::kPlaceholder; }
 
 class MountProcess {
  public:
@@ -69,9 +62,11 @@ class MountProcess {
     const std::string directory = std::filesystem::current_path(missing);
     HQL_ASSIGN(point, make_mount_point(settings_.data_dir));
     HQL_TRY(mounts_.enter(point, [this] { outside_ = base::ThreadLane::start("hql-outside"); }));
+    intercept_calls();
     HQL_TRY(mounts_.start());
     const Descriptor changes(::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC));
     HQL_TRY(run_on(*outside_, [&] { return serve(point); }));
+    interceptor_.start();
     for (const Cover& cover : covers_)
       if (cover.is_folder && is_below(directory, cover.place())) mounts_.change_directory(directory);
     withhold_right_to_mount();
@@ -85,8 +80,7 @@ class MountProcess {
     }
     bool has_changed = false;
     for (const base::Micros began = base::now();;) {
-      std::vector<pollfd> waiting{{signals_.get(), POLLIN, 0}, {has_changed ? -1 : changes.get(), POLLPRI, 0}};
-      for (const auto& [place, folder] : unwritable_) waiting.push_back({folder.changes(), POLLIN, 0});
+      std::array<pollfd, 2> waiting{{{signals_.get(), POLLIN, 0}, {has_changed ? -1 : changes.get(), POLLPRI, 0}}};
       ::poll(waiting.data(), waiting.size(),
              uncovered_at_ != 0 ? kCopyLookEveryMs
              : has_changed      ? kChangePauseMs
@@ -94,7 +88,8 @@ class MountProcess {
       has_changed = waiting[1].revents != 0;
       const std::optional<Ending> ended = take_signals();
       if (ended ? ended->code == 0 : base::now() >= began + kOpenWithin) warn_if_unused();
-      if (ended) return ended->code == 0 && has_malformed_copy() ? Ending{1} : *ended;
+      if (ended)
+        return ended->code == 0 && settings_.lost_write != "error" && has_malformed_copy() ? Ending{1} : *ended;
       HQL_TRY(run_on(*outside_, [this] { return keep_covered(); }));
     }
   }
@@ -106,13 +101,26 @@ class MountProcess {
   struct Cover {
     MappedPath mapped;
     bool is_folder = false;
+    std::shared_ptr<Place> names = {};  // of a file whose -wal cannot be bound
 
     [[nodiscard]] std::string place() const { return mapped.place(); }
-    [[nodiscard]] bool binds_entries() const { return is_folder && !mapped.is_pattern(); }
-    [[nodiscard]] bool serves(const std::string& path) const {
-      return binds_entries() ? path == place() : is_below(path, place());
-    }
   };
+
+  // Only the programs that need the filter get it.
+  void intercept_calls() {
+    CallFilter::Kinds kinds;
+    for (const MappedPath& mapped : settings_.paths) {
+      if (!mapped.is_pattern() && !is_unwritable(mapped.folder())) continue;
+      kinds.open = kinds.open || !mapped.is_pattern();
+      kinds.flock = kinds.flock || mapped.is_pattern() || !has_placeholder(mapped);
+    }
+    if (!kinds.flock && !kinds.open) return;
+    intercepts_ = interceptor_.install(kinds);
+    if (!intercepts_)
+      say("a flock on a folder of the mount excludes no process outside this launcher. To pass such a lock on, the "
+          "launcher needs Linux 5.14, the system call seccomp, and no outer seccomp listener, such as another "
+          "launcher");
+  }
 
   // --- outside the program's mounts ---
   base::Status serve(const std::string& point) {
@@ -132,7 +140,7 @@ class MountProcess {
     const bool has_folder =
         std::any_of(covers_.begin(), covers_.end(), [](const Cover& each) { return each.is_folder; });
     HQL_TRY(serve_files(mounts_.device(), has_folder ? Syncs::kYes : Syncs::kNo));
-    watch_.emplace(settings_, mounts_.files_device());
+    watch_.emplace(settings_);
     for (const Cover& cover : covers_) HQL_TRY(mount(cover));
     return {};
   }
@@ -148,9 +156,16 @@ class MountProcess {
     }
     HQL_TRY(vfs::put_placeholder(place, vfs::AtPath::kReserved, mapped.name, settings_.data_dir,
                                  0644 | vfs::kMountPointBit));
-    // A bound file needs room for a -wal beside it.
     const std::string folder = mapped.folder();
-    covers_.push_back(is_unwritable(folder) ? Cover{{.given = folder, .path = folder}, true} : Cover{mapped});
+    if (!is_unwritable(folder)) {
+      covers_.push_back({mapped});
+    } else if (intercepts_ && has_placeholder(mapped)) {
+      covers_.push_back({mapped, false, interceptor_.place_at(place, files_->get(mapped))});
+    } else {
+      say(folder +
+          " is not writable, so the mount serves that whole folder, as for a pattern; make it writable to avoid that");
+      covers_.push_back({{.given = folder, .path = folder}, true});
+    }
     return {};
   }
 
@@ -158,24 +173,21 @@ class MountProcess {
     std::vector<Cover> all = std::exchange(covers_, {});
     std::stable_sort(all.begin(), all.end(), [](const Cover& a, const Cover& b) { return a.place() < b.place(); });
     for (const Cover& cover : all)
-      if (std::none_of(covers_.begin(), covers_.end(), [&](const Cover& outer) { return outer.serves(cover.place()); }))
+      if (std::none_of(covers_.begin(), covers_.end(),
+                       [&](const Cover& outer) { return is_below(cover.place(), outer.place()); }))
         covers_.push_back(cover);
   }
 
   base::Status mount(const Cover& cover) {
     const std::string place = cover.place();
-    if (!cover.is_folder) return bind_file(mounts_, files_->get(cover.mapped), place);
+    if (!cover.is_folder) return bind_file(mounts_, files_->get(cover.mapped), place, cover.names);
     if (place == "/")
       return base::make_error(base::Code::kRefused,
                               "the mount cannot serve a database in /, which is not writable; give it a folder");
     HQL_ASSIGN(root, folders_->root_at(place));
     HQL_ASSIGN(folder, mounts_.cover_folder(place, root));
     const std::string& data_dir = settings_.data_dir;
-    if (cover.binds_entries()) {
-      warn_of_subfolders(place);
-      unwritable_.erase(place);
-      unwritable_.try_emplace(place, mounts_, std::move(folder), settings_.paths);
-    } else if (data_dir.starts_with(place + "/")) {
+    if (data_dir.starts_with(place + "/")) {
       if (const int error = mounts_.uncover(folder, data_dir.substr(place.size() + 1)); error != 0)
         return base::make_error(base::Code::kIo, "cannot mount on " + data_dir + ": " + std::strerror(error));
     }
@@ -188,7 +200,6 @@ class MountProcess {
       ticked_at_ = base::now();
       files_->tick();
     }
-    for (auto& [place, folder] : unwritable_) folder.follow_changes();
     const base::Status covered = cover_copies();
     if (covered) uncovered_at_ = 0;
     if (!covered && uncovered_at_ == 0) uncovered_at_ = base::now();
@@ -278,9 +289,10 @@ class MountProcess {
   const Descriptor signals_;
   const pid_t parent_ = ::getppid();
   MountNamespace mounts_;
+  Interceptor interceptor_{mounts_};
+  bool intercepts_ = false;
   std::unique_ptr<base::ThreadLane> outside_;  // it and the threads that it starts see the files on disk
   std::vector<Cover> covers_;
-  std::map<std::string, UnwritableFolder> unwritable_;  // by path
   base::Connection host_;
   std::optional<DatabaseFiles> files_;
   std::optional<CoveredFolders> folders_;

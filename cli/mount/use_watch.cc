@@ -1,17 +1,11 @@
 // See use_watch.h.
 #include "cli/mount/use_watch.h"
 
-#include <sys/sysmacros.h>
-
 #include <algorithm>
-#include <array>
-#include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <string_view>
 
-#include "base/log.h"
 #include "base/os/posix_env.h"
 #include "base/text/quoting.h"
 #include "cli/run/child.h"
@@ -40,14 +34,13 @@ bool is_within(fs::path path, const std::string& folder) {
 
 }  // namespace
 
-UseWatch::UseWatch(const MountSettings& settings, dev_t device) : settings_(settings), device_(device) {
+UseWatch::UseWatch(const MountSettings& settings) : settings_(settings) {
   if (!is_quiet()) look_after(kFirstPause);
 }
 
 void UseWatch::look_after(base::Micros pause) {
   lane_->post_at(base::now() + pause, [this, pause] {
     warn_of_plain_files();
-    warn_of_folder_locks();
     look_after(std::min(2 * pause, kPauseMax));
   });
 }
@@ -69,18 +62,6 @@ void UseWatch::warn_of_plain_files() {
     say(path + " is open as a plain file, which is not replicated; `hiqlite run --db " + base::shell_word(path) +
         "` replicates it");
   }
-}
-
-// The kernel passes the flock() of a file on, and keeps that of a folder to itself.
-void UseWatch::warn_of_folder_locks() const {
-  std::array<char, 32> device{};
-  std::snprintf(device.data(), device.size(), " %02x:%02x:", major(device_), minor(device_));
-  std::ifstream locks("/proc/locks");
-  for (std::string line; std::getline(locks, line);)
-    if (line.find(" FLOCK ") != std::string::npos && line.find(device.data()) != std::string::npos)
-      return base::tell_once(
-          "hiqlite: the program has locked a folder that the mount serves, which excludes no process outside this "
-          "launcher; lock a file instead");
 }
 
 }  // namespace cli::mount

@@ -1,8 +1,6 @@
-// Warns of what the mount sees in no call: a SQLite file at another path, and a lock on one of its folders. It looks on a thread of its
-// own, because a file of a dead network mount can hang. That thread must be outside the program's mounts.
+// Warns of what the mount sees in no call: a SQLite file at another path. It looks on a thread of its own, because a file of a dead network
+// mount can hang. That thread must be outside the program's mounts.
 #pragma once
-
-#include <sys/types.h>
 
 #include <memory>
 #include <set>
@@ -15,17 +13,14 @@ namespace cli::mount {
 
 class UseWatch {
  public:
-  // `device`: of the mount.
-  UseWatch(const MountSettings& settings, dev_t device);
+  explicit UseWatch(const MountSettings& settings);
 
  private:
   void look_after(base::Micros pause);
   [[nodiscard]] bool is_plain_database(const std::string& path) const;
   void warn_of_plain_files();
-  void warn_of_folder_locks() const;
 
   const MountSettings& settings_;
-  const dev_t device_;
   std::set<std::string> plain_files_;  // those that have had their warning
   const std::unique_ptr<base::ThreadLane> lane_ = base::ThreadLane::start("hql-use-watch");
 };

@@ -100,9 +100,6 @@ class BoundPlace final : public Place {
     return nullptr;
   }
 
-  int bind_over_file(const SharedNode& node, pid_t thread) { return mounts_.bind(bound_, {{name_, node}}, thread); }
-  void unbind_from_file(pid_t thread) { mounts_.unbind(bound_, name_, thread); }
-
  private:
   struct Names final : Claim {
     explicit Names(BoundPlace& of) : place(of) {}
@@ -146,8 +143,14 @@ class BoundPlace final : public Place {
 //   the kernel's retry    finds that inode, and opens it. Unbind it
 class PathNode final : public DatabaseNode {
  public:
-  PathNode(const std::shared_ptr<DatabaseFile>& file, const std::shared_ptr<BoundPlace>& place, ino_t number)
-      : DatabaseNode(file, place, number), bound_(*place) {}
+  PathNode(const std::shared_ptr<DatabaseFile>& file, const std::shared_ptr<Place>& place, MountNamespace& mounts,
+           MountNamespace::Folder folder)
+      : DatabaseNode(file, place, file->number),
+        mounts_(mounts),
+        folder_(std::move(folder)),
+        name_(std::filesystem::path(place->path()).filename()) {}
+
+  int bind_over_file(const SharedNode& node, pid_t thread) { return mounts_.bind(folder_, {{name_, node}}, thread); }
 
   // A listing has the name of a missing file, so tools such as `chown -R` must find something there.
   int stat(const Requester& requester, struct stat& info) override {
@@ -201,7 +204,7 @@ class PathNode final : public DatabaseNode {
   }
 
   void unbind() REQUIRES(open_mutex_) {
-    bound_.unbind_from_file(opener_);
+    mounts_.unbind(folder_, name_, opener_);
     awaited_.reset();
     unbound_.notify_all();
   }
@@ -227,14 +230,16 @@ class PathNode final : public DatabaseNode {
         unbind();
     const auto own = std::make_shared<OwnNode>(std::static_pointer_cast<PathNode>(shared_from_this()));
     // Without that inode the file can still be read, as when the path has just been replaced.
-    if (bound_.bind_over_file(own, requester.thread) != 0) return own->DatabaseNode::open(requester, flags, handle);
+    if (bind_over_file(own, requester.thread) != 0) return own->DatabaseNode::open(requester, flags, handle);
     awaited_ = own;
     opener_ = requester.thread;
     bound_at_ = base::now();
     return ESTALE;
   }
 
-  BoundPlace& bound_;
+  MountNamespace& mounts_;
+  const MountNamespace::Folder folder_;
+  const std::string name_;
   std::atomic<pid_t> last_asker_ = 0;
   base::Mutex open_mutex_;
   base::CondVar unbound_;
@@ -245,11 +250,12 @@ class PathNode final : public DatabaseNode {
 
 }  // namespace
 
-base::Status bind_file(MountNamespace& mounts, const std::shared_ptr<DatabaseFile>& file, const std::string& path) {
-  const std::filesystem::path place(path);
-  HQL_ASSIGN(folder, mounts.pin(place.parent_path()));
-  const auto bound = std::make_shared<BoundPlace>(mounts, file->database, place, std::move(folder));
-  const int error = bound->bind_over_file(std::make_shared<PathNode>(file, bound, file->number), 0);
+base::Status bind_file(MountNamespace& mounts, const std::shared_ptr<DatabaseFile>& file, const std::string& path,
+                       std::shared_ptr<Place> place) {
+  HQL_ASSIGN(folder, mounts.pin(std::filesystem::path(path).parent_path()));
+  if (place == nullptr) place = std::make_shared<BoundPlace>(mounts, file->database, path, folder);
+  const auto node = std::make_shared<PathNode>(file, place, mounts, std::move(folder));
+  const int error = node->bind_over_file(node, 0);
   return error == 0 ? base::ok()
                     : base::make_error(base::Code::kIo, "cannot mount on " + path + ": " + std::strerror(error));
 }

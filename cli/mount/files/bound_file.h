@@ -14,7 +14,8 @@ namespace cli::mount {
 // In `data_dir`. It has a lock file for each database, and is the mount point of users other than root.
 inline constexpr char kOwnFolder[] = "/.hiqlite-mount";
 
-// `path`: of the placeholder, without links. A thread outside the program's mounts.
-base::Status bind_file(MountNamespace& mounts, const std::shared_ptr<DatabaseFile>& file, const std::string& path);
+// `path`: of the placeholder, without links. `place`: null to bind the -wal and the -shm beside that file. A thread outside the program's mounts.
+base::Status bind_file(MountNamespace& mounts, const std::shared_ptr<DatabaseFile>& file, const std::string& path,
+                       std::shared_ptr<Place> place);
 
 }  // namespace cli::mount

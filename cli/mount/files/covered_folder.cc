@@ -33,6 +33,13 @@ bool is_known_present(MountedDatabase& database) {
   return exists && *exists;
 }
 
+// The kernel serves such a file by itself, with no request.
+void warn_of_special_file(const std::string& place) {
+  base::tell_once(
+      "hiqlite: " + place +
+      ": in a folder of the mount, a socket or a pipe reaches no process outside the launcher; put it elsewhere");
+}
+
 // The kernel has applied the program's umask, and this process must not apply its own. As the requester.
 int restore_mode(const Descriptor& file, mode_t mode) {
   struct stat info {};
@@ -42,64 +49,13 @@ int restore_mode(const Descriptor& file, mode_t mode) {
 
 }  // namespace
 
-class CoveredFolders::FolderPlace final : public Place {
- public:
-  FolderPlace(const std::string& path, std::shared_ptr<DatabaseFile> file) : Place(path), file_(std::move(file)) {}
-
-  std::unique_ptr<Claim> claim(Need need, const NodesOfFiles& nodes, pid_t) override {
-    if (need == Need::kOpenWal && !take_turn(base::now() + kTurnPatience)) return nullptr;
-    NodesOfFiles shown;
-    for (const File file : {File::kWal, File::kIndex, File::kJournal})
-      if (file == File::kJournal ? need == Need::kOpenJournal || need == Need::kDeleteJournal : need == Need::kOpenWal)
-        shown[static_cast<std::size_t>(file)] = nodes[static_cast<std::size_t>(file)];
-    for (std::size_t file = 0; file < shown.size(); ++file)
-      if (shown[file] != nullptr) move_aside(file_->database, AT_FDCWD, path() + kSuffixes[file]);
-    return std::make_unique<Names>(*this, shown);
-  }
-
-  SharedNode shown(std::size_t file) {
-    const base::MutexLock lock(mutex_);
-    return shown_[file];
-  }
-
- private:
-  class Names final : public Claim {
-   public:
-    Names(FolderPlace& place, NodesOfFiles nodes) : place_(place), nodes_(std::move(nodes)) {
-      const base::MutexLock lock(place_.mutex_);
-      for (std::size_t file = 0; file < nodes_.size(); ++file)
-        if (nodes_[file] != nullptr) place_.shown_[file] = nodes_[file];
-    }
-    Names(const Names&) = delete;
-    Names& operator=(const Names&) = delete;
-
-    ~Names() override {
-      const base::MutexLock lock(place_.mutex_);
-      for (std::size_t file = 0; file < nodes_.size(); ++file)
-        if (place_.shown_[file] == nodes_[file]) place_.shown_[file] = nullptr;
-      if (nodes_[static_cast<std::size_t>(File::kWal)] != nullptr) place_.end_turn();
-    }
-
-   private:
-    FolderPlace& place_;
-    const NodesOfFiles nodes_;
-  };
-
-  const std::shared_ptr<DatabaseFile> file_;
-  base::Mutex mutex_;
-  NodesOfFiles shown_ GUARDED_BY(mutex_);
-};
-
 class CoveredFolders::FolderNode final : public PlainNode {
  public:
   FolderNode(CoveredFolders& all, Descriptor file, ino_t number) : PlainNode(std::move(file), number), all_(all) {}
 
   int stat(const Requester& requester, struct stat& info) override {
     if (is_root && skips_other_device(requester.thread, S_IFDIR))
-      base::tell_once("hiqlite: " + path() + ": " +
-                      (is_of_pattern(path())
-                           ? kOtherDeviceAdvice
-                           : "a backup with --one-file-system or -x leaves out what is below it; drop that option"));
+      base::tell_once("hiqlite: " + path() + ": " + kOtherDeviceAdvice);
     return PlainNode::stat(requester, info);
   }
 
@@ -202,21 +158,6 @@ class CoveredFolders::FolderNode final : public PlainNode {
  private:
   [[nodiscard]] std::string place_of(const std::string& name) const { return path() + "/" + name; }
 
-  [[nodiscard]] bool is_of_pattern(const std::string& place) const {
-    const auto& paths = all_.files_.settings.paths;
-    return std::any_of(paths.begin(), paths.end(),
-                       [&](const MappedPath& each) { return each.is_pattern() && is_below(place, each.place()); });
-  }
-
-  // The kernel serves such a file by itself, with no request.
-  void warn_of_special_file(const std::string& place) const {
-    if (is_of_pattern(place))
-      base::tell_once(
-          "hiqlite: " + place +
-          ": below the folder of a pattern, a socket or a pipe reaches no process outside the launcher; put "
-          "it elsewhere");
-  }
-
   int open_child(const Requester& requester, const std::string& name, int flags, mode_t mode, Descriptor& out) {
     return call_as(requester, [&] {
       out = Descriptor(::openat(file().get(), name.c_str(), flags | O_NOFOLLOW | O_CLOEXEC, mode));
@@ -306,11 +247,11 @@ std::shared_ptr<PlainNode> CoveredFolders::node_for(Descriptor file) {
   return node;
 }
 
-std::shared_ptr<CoveredFolders::FolderPlace> CoveredFolders::place_at(const std::string& path,
-                                                                      const std::shared_ptr<DatabaseFile>& file) {
+std::shared_ptr<VirtualPlace> CoveredFolders::place_at(const std::string& path,
+                                                       const std::shared_ptr<DatabaseFile>& file) {
   const base::MutexLock lock(mutex_);
-  std::shared_ptr<FolderPlace> place = places_[path].lock();
-  if (place == nullptr) places_[path] = place = std::make_shared<FolderPlace>(path, file);
+  std::shared_ptr<VirtualPlace> place = places_[path].lock();
+  if (place == nullptr) places_[path] = place = std::make_shared<VirtualPlace>(path, file, VirtualPlace::Journal::kYes);
   return place;
 }
 
@@ -319,8 +260,8 @@ SharedNode CoveredFolders::side_file_at(const std::string& path) {
     if (!path.ends_with(kSuffixes[file])) continue;
     const base::MutexLock lock(mutex_);
     const auto found = places_.find(std::string(base::without_suffix(path, {kSuffixes[file]})));
-    const std::shared_ptr<FolderPlace> place = found != places_.end() ? found->second.lock() : nullptr;
-    return place != nullptr ? place->shown(file) : nullptr;
+    const std::shared_ptr<VirtualPlace> place = found != places_.end() ? found->second.lock() : nullptr;
+    return place != nullptr ? place->shown(static_cast<File>(file)) : nullptr;
   }
   return nullptr;
 }

@@ -7,6 +7,7 @@
 
 #include <utility>
 
+#include "base/log.h"
 #include "base/os/posix_env.h"
 #include "cli/mount/files/file_system.h"
 #include "cli/run/child.h"
@@ -138,9 +139,11 @@ int DatabaseHandle::lock_for_sqlite(File file, const Requester& requester, const
                             lock.start == (file == File::kDatabase ? FileLock::kReservedByte : FileLock::kWrite);
   if (begins_write && !place_->locks().begin_write(lock.process)) return EAGAIN;
   if (begins_write) writer_ = lock.process;
-  if (begins_write && file_->all.settings.paths.size() > 1 && connection_.has_asked_for_journal())
-    file_->database.tell(
-        "the program has asked for a rollback journal, but the mount uses WAL mode. A transaction that also writes an "
+  if (begins_write && (file_->all.settings.paths.size() > 1 || file_->database.mapped().is_member) &&
+      connection_.has_asked_for_journal())
+    base::tell_once(
+        "hiqlite: the program has asked for a rollback journal, but the mount uses WAL mode. A transaction that also "
+        "writes an "
         "attached database commits each by itself");
   if (begins_write || file == File::kDatabase) file_->forget_stat(requester.thread);
   if (file == File::kDatabase && lock.start == FileLock::kSharedRange) place_->move_wal_aside(file_->database);

@@ -33,8 +33,10 @@ class DatabaseHandle final : public Handle, public std::enable_shared_from_this<
   int write(File file, const Requester& requester, std::int64_t offset, base::ByteView bytes);
   int truncate(File file, const Requester& requester, std::int64_t size);
   int lock_for_sqlite(File file, const Requester& requester, const FileLock& lock);
-  // Other processes can find those files for a moment.
-  [[nodiscard]] bool hides_files_from(pid_t thread) const { return has_claim_ && !is_thread_of(thread, locker_); }
+  // Other processes can find those files for a moment. This process may open one for the program.
+  [[nodiscard]] bool hides_files_from(pid_t thread) const {
+    return has_claim_ && !is_thread_of(thread, locker_) && !is_thread_of(thread, ::getpid());
+  }
 
   [[nodiscard]] bool is_of_sqlite() const { return locker_ != 0; }
 

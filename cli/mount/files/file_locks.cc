@@ -15,8 +15,6 @@ using Type = FileLock::Type;
 
 // For the unlock of another launcher, and for signals.
 constexpr base::Micros kLookEvery = 10 * base::kMillisecond;
-// The kernel tells of the last close() after that call has returned.
-constexpr base::Micros kReleaseDelayMax = 100 * base::kMillisecond;
 
 }  // namespace
 

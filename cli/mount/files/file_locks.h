@@ -16,6 +16,9 @@
 
 namespace cli::mount {
 
+// The kernel tells of the last close() after that call has returned.
+inline constexpr base::Micros kReleaseDelayMax = 100 * base::kMillisecond;
+
 class FileLocks {
  public:
   // `open`: opens the file on disk with those flags.

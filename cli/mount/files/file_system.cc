@@ -284,6 +284,14 @@ void on_setlk(fuse_req_t request, fuse_ino_t, fuse_file_info* file, struct flock
   });
 }
 
+void on_ioctl(fuse_req_t request, int command, const fuse_file_info* file, unsigned flags) {
+  const SharedHandle handle = handle_of(file);
+  Call call(request);
+  const bool is_flock = (flags & FUSE_IOCTL_DIR) != 0 && static_cast<unsigned>(command & ~kFlockBits) == kFlockRequest;
+  if (call.succeeds(is_flock ? handle->flock(call.requester, command & kFlockBits) : ENOTTY))
+    libfuse()->reply_ioctl(request, 0, nullptr, 0);
+}
+
 void on_init(void*, fuse_conn_info* info) {
   info->max_readahead = 32768;  // one region of a -shm
   info->want &=
@@ -335,6 +343,8 @@ fuse_lowlevel_ops operations() {
     on_handle(request, file,
               [operation](Handle& handle, const Requester& requester) { return handle.flock(requester, operation); });
   };
+  all.ioctl = [](Request request, Inode, int command, void*, fuse_file_info* file, unsigned flags, const void*, size_t,
+                 size_t) { on_ioctl(request, command, file, flags); };
   all.fallocate = [](Request request, Inode, int mode, off_t offset, off_t length, fuse_file_info* file) {
     on_handle(request, file, [=](Handle& handle, const Requester&) { return handle.allocate(mode, offset, length); });
   };

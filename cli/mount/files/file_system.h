@@ -2,6 +2,8 @@
 // the program: nodes are bound from there into the program's folders. Any thread.
 #pragma once
 
+#include <sys/ioctl.h>
+
 #include <cstddef>
 #include <string>
 
@@ -12,6 +14,10 @@ namespace cli::mount {
 
 // Only files on disk need fsync(). Without them the kernel answers it, which saves two requests in each commit.
 enum class Syncs : std::uint8_t { kNo, kYes };
+
+// The kernel keeps the flock() of a folder to itself. This ioctl(), plus the operation, takes the place of that call. It never waits.
+inline constexpr unsigned kFlockRequest = _IO('q', 0x80);
+inline constexpr int kFlockBits = 0xf;
 
 // What is missing, and the remedy. Empty: libfuse3 is loaded.
 std::string why_no_libfuse();

@@ -3,6 +3,7 @@
 
 #include <dirent.h>
 #include <fcntl.h>
+#include <sys/file.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -30,6 +31,7 @@ class FolderHandle final : public Handle {
       : folder_(std::move(folder)), hides_(std::move(hides)) {}
 
   int sync() override { return error_of(::fsync(folder_.get())); }
+  int flock(const Requester&, int operation) override { return error_of(::flock(folder_.get(), operation | LOCK_NB)); }
 
   // The kernel lists a folder with one request at a time.
   int list(std::int64_t offset, const AddEntry& add) override {

@@ -9,6 +9,7 @@
 
 #include <array>
 #include <cerrno>
+#include <climits>
 #include <csignal>
 #include <cstdint>
 #include <iterator>
@@ -17,7 +18,6 @@
 #include <vector>
 
 #include "cli/process_ids.h"
-#include "cli/run/descriptor.h"
 
 namespace cli::mount {
 namespace {
@@ -159,6 +159,27 @@ bool is_in_stat(pid_t thread) {
   };
   return call.number < 0 || (call.number == SYS_newfstatat && follows_links(3)) ||
          (call.number == SYS_statx && follows_links(2));
+}
+
+// Root without CAP_SYS_PTRACE, as in a container, may inspect a thread only as its user.
+Descriptor open_in_proc(pid_t thread, const std::string& name, int flags) {
+  if (thread <= 0 || !has_own_proc()) return errno = EACCES, Descriptor();
+  const std::string folder = "/proc/" + std::to_string(thread) + "/";
+  int fd = ::open((folder + name).c_str(), flags | O_CLOEXEC);
+  int error = errno;
+  if (struct stat owner{}; fd < 0 && error == EACCES && ::stat(folder.c_str(), &owner) == 0) {
+    const Impersonation user({thread, owner.st_uid, owner.st_gid});
+    fd = ::open((folder + name).c_str(), flags | O_CLOEXEC);
+    error = errno;
+  }
+  return errno = error, Descriptor(fd);
+}
+
+std::optional<std::string> path_at(pid_t thread, std::uint64_t address) {
+  const Descriptor memory = open_in_proc(thread, "mem", O_RDONLY);
+  if (memory.get() < 0) return std::nullopt;
+  std::array<char, PATH_MAX + 1> text{};
+  return ::pread(memory.get(), text.data(), PATH_MAX, static_cast<off_t>(address)) > 0 ? text.data() : "";
 }
 
 Impersonation::Impersonation(const Requester& requester)

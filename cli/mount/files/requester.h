@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 
+#include "cli/run/descriptor.h"
+
 namespace cli::mount {
 
 struct Requester {
@@ -39,6 +41,11 @@ std::optional<int> flags_of_open(pid_t thread);
 std::optional<std::int64_t> length_of_sendfile(pid_t thread);
 // It is in stat(), and not in lstat() or a call for which the kernel itself asks. True also if it may not be inspected.
 bool is_in_stat(pid_t thread);
+
+// `name`: in the thread's folder of /proc. EACCES: the thread may not be inspected.
+Descriptor open_in_proc(pid_t thread, const std::string& name, int flags);
+// In the memory of the thread. Nothing: that may not be inspected.
+std::optional<std::string> path_at(pid_t thread, std::uint64_t address);
 
 // For its scope, this thread uses files with the rights of the requester.
 class Impersonation {

@@ -1,5 +1,6 @@
 """What the tests of the mount's own rules share. Python is their program: --mount serves it as it does a static one."""
 import contextlib
+import os
 
 from harness import STEADY, Cluster
 from harness.links import Links
@@ -31,6 +32,11 @@ for line in sys.stdin:
 def with_own_device(mode):
     """A shell command after which this mount namespace has a /dev/fuse with that mode. The folder `dev` must exist."""
     return f"mount -t tmpfs dev dev; mknod -m {mode} dev/fuse c 10 229; mount --bind dev/fuse /dev/fuse"
+
+
+def forbidding(call, action):
+    """What comes before a command, so that a seccomp filter answers that call with "error" as Docker does, or with "kill" as systemd does."""
+    return PYTHON, os.path.join(os.path.dirname(__file__), "programs", "forbid_call.py"), call, action
 
 
 def start_python(machine, *options, db="app.db"):

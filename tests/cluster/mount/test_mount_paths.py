@@ -172,6 +172,7 @@ def copy_by_an_old_size_fails(workspace):
         commit = "sqlite3 app.db 'INSERT INTO t VALUES (zeroblob(200000))'"
         ignores = f"size=$(stat -c %s app.db); {commit}; head -c $size app.db >copy.db; sha256sum app.db"
         assert "has made a malformed copy of app.db" in machine.run("sh", "-c", ignores, options=MOUNT, code=1).stderr
+        assert "its copy is malformed" in machine.run("sh", "-c", ignores, options=[*MOUNT, "--lost-write", "error"]).stderr
         machine.sql("DELETE FROM t; VACUUM; INSERT INTO t VALUES (zeroblob(4092 * 14 + 10))")
         header = f"stat -c %s app.db; {commit}; dd if=app.db of=copy.db bs=65536 count=1 status=none"
         done = machine.run("sh", "-ec", header, options=MOUNT)

@@ -1,8 +1,9 @@
 """Patterns on the mount, which serves their whole folder: its databases are replicated, and its other files stay those on disk."""
+import fcntl
 import os
 
 from harness import prepared, scenes, wait_until
-from mount.mounted import MOUNT, machines, start_python
+from mount.mounted import MOUNT, forbidding, machines, start_python
 from run.launching import AS_NOBODY, NOBODY, PYTHON, Machine, ask, finish, image
 from support.mount import need_mount
 
@@ -85,14 +86,49 @@ def nothing_seems_shared_with_other_launchers(workspace):
         assert finish(first) == finish(second) == 0
 
 
-def lock_on_a_folder_is_reported(workspace):
-    """The innocent program locks a file there, and a folder elsewhere. It begins first, so its launcher has looked as often."""
-    locks = "import fcntl; [fcntl.flock(os.open(name, os.O_RDONLY), fcntl.LOCK_EX) for name in {}]"
-    with machines(workspace, 3) as (_, (machine, innocent, _)):
-        assert ask(start_python(innocent, db="data/*.db"), "open('data/lock', 'w').close(); " + locks.format(["data/lock", "."])) == "ok"
-        assert ask(start_python(machine, db="data/*.db"), locks.format(["data"])) == "ok"
-        machine.wait_for_log("has locked a folder")
-        assert "has locked a folder" not in innocent.log()
+def lock_on_a_folder_excludes_all(workspace):
+    busy = "Resource temporarily unavailable"
+    with machines(workspace, 1) as (_, (machine,)):
+        def is_free(name, kind="-x"):
+            return machine.run("sh", "-c", f"flock {kind} -n {name} true && echo free; true", db="data/*.db", options=MOUNT).stdout == "free\n"
+
+        program = start_python(machine, db="data/*.db")
+        assert ask(program, "from fcntl import *; import signal; os.mkdir('data/sub'); fd = os.open('data', os.O_RDONLY)") == "ok"
+        outside = os.open(machine.path("data"), os.O_RDONLY)
+        fcntl.flock(outside, fcntl.LOCK_SH)
+        assert ask(program, "flock(fd, LOCK_EX | LOCK_NB)") == busy
+        assert ask(program, "os.system('flock -w 0.2 data true') >> 8, os.system('flock -s data flock data/sub true')") == "(1, 0)"
+        # The lock belongs to the open file, and not to the process that has asked for it.
+        assert ask(program, "import subprocess; waiter = subprocess.Popen(['flock', str(fd)], pass_fds=[fd])") == "ok"
+        os.close(outside)
+        assert ask(program, "waiter.wait()") == "0" and not is_free("data", "-s") and is_free("data/sub")
+        assert ask(program, "flock(os.open('data', os.O_RDONLY), LOCK_SH | LOCK_NB)") == busy
+        assert ask(program, "flock(fd, LOCK_SH)") == "ok" and is_free("data", "-s") and not is_free("data")
+        assert ask(program, "flock(fd, LOCK_UN)") == "ok" and is_free("data")
+        again = "[(fd := os.open('data', os.O_RDONLY), flock(fd, LOCK_EX | LOCK_NB), os.close(fd)) for _ in range(200)] and None"
+        assert ask(program, again) == "ok"
+        assert ask(program, "flock(os.open('data', os.O_RDONLY), 0)") == "Invalid argument"
+        assert ask(program, "flock(999, LOCK_EX)") == ask(program, "flock(os.open('data', os.O_PATH), LOCK_EX)") == "Bad file descriptor"
+        assert ask(program, "flock(os.open('.', os.O_RDONLY), LOCK_EX); flock(os.open('data', os.O_RDONLY), LOCK_EX)") == "ok"
+        machine.call("flock", "-n", ".", "true", code=1)
+        assert finish(program) == 0 and is_free("data") and "flock" not in machine.log()
+
+
+def lock_that_cannot_be_passed_on_is_reported(workspace):
+    """The innocent program locks a file there, and a folder elsewhere."""
+    with image(workspace) as machine:
+        def run(call, action, script, *options, code=0):
+            launcher = "bin/hiqlite", "run", *(options or ["-c", "{}"]), *MOUNT, "--db", "data/*.db", "--"
+            done = machine.call(*forbidding(call, action), *launcher, "sh", "-ec", f"sqlite3 data/a.db VACUUM; {script}", code=code)
+            return done.stdout + done.stderr
+
+        os.mkdir(machine.path("data"))
+        for action in "error", "kill":
+            assert "excludes no process outside" in run("pidfd_getfd", action, "flock data true")
+            assert "excludes no process outside" not in run("pidfd_getfd", action, "flock data/lock flock . true")
+        assert "excludes no process outside" in run("seccomp", "error", "flock data true")
+        os.remove(machine.path("data/a.db"))
+        assert "would exclude no other launcher" in run("pidfd_getfd", "kill", "flock data true", "--check", code=1)
 
 
 def template_is_imported_or_refused(workspace):
@@ -122,5 +158,6 @@ def files_have_the_rights_of_their_user(workspace):
 
 SCENES = scenes(*prepared(need_mount, other_files_stay_local),
                 slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
-                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user, lock_on_a_folder_is_reported),
+                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user, lock_on_a_folder_excludes_all,
+                              lock_that_cannot_be_passed_on_is_reported),
                 memory=True)

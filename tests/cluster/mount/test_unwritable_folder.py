@@ -1,12 +1,14 @@
-"""A single database in a folder in which the launcher can create no -wal. All other entries of that folder are those on disk."""
+"""A single database in a folder in which the launcher can create no -wal. That folder stays the one on disk."""
 import contextlib
+import fcntl
 import mmap
 import os
+import shlex
 import socket
 import subprocess
 
-from harness import host_environment, prepared, scenes, wait_until
-from mount.mounted import PYTHON_LOOP, with_own_device
+from harness import host_environment, prepared, scenes
+from mount.mounted import PYTHON_LOOP, forbidding, with_own_device
 from run.launching import AS_NOBODY, NOBODY, PYTHON, ask, finish, image
 from support.mount import need_mount
 
@@ -57,22 +59,78 @@ def other_files_are_shared(workspace):
         assert ask(program, "open('data/new', 'w')") == "Permission denied"
         assert ask(program, "os.system('cp -rT --no-preserve=all data node/copy'), one(connect('node/copy/app.db'), 'SELECT x FROM t')") == "(0, 8)"
 
-        # A replaced file is never the old one, and can be mapped soon.
         write_shared(machine, "next", "next")
         os.rename(machine.path("next"), machine.path("data/top"))
         assert ask(program, "open('data/top').read()") == "next"
-        wait_until(lambda: ask(program, "mmap.mmap(os.open('data/top', os.O_RDWR), 4)[:]") == "b'next'", "the mount of the new file")
+        assert ask(program, "mmap.mmap(os.open('data/top', os.O_RDWR), 4)[:]") == "b'next'"
         os.remove(machine.path("data/top"))
         assert ask(program, "sorted(os.listdir('data')), os.path.exists('data/top')") == "(['app.db', 'socket', 'sub'], False)"
-        assert finish(program) == 0 and "reaches no process" not in machine.log()
+        assert finish(program) == 0 and "is not writable" not in machine.log()
 
 
-def rename_between_subfolders_is_refused(workspace):
+def folder_is_that_on_disk(workspace):
     with with_folder(workspace) as machine:
         machine.call("install", "-d", "-o", str(NOBODY), "data/other")
         program = start(machine, OTHER_USER)
-        assert ask(program, "open('data/sub/a', 'w').close(); os.rename('data/sub/a', 'data/other/a')") == "Invalid cross-device link"
-        assert finish(program) == 0 and f"{machine.path('data')} is not writable, so a rename" in machine.log()
+        assert ask(program, "import fcntl, select; db = connect('data/app.db'); db.execute('UPDATE t SET x = 8')") == "ok"
+        assert ask(program, "open('data/sub/a', 'w').close(); os.rename('data/sub/a', 'data/other/a'); os.link('data/other/a', 'data/sub/b')") == "ok"
+        assert ask(program, "os.popen('tar --one-file-system -c data | tar -t').read().count('data/other/a')") == "1"
+        outside = os.open(machine.path("data"), os.O_RDONLY)
+        fcntl.flock(outside, fcntl.LOCK_EX)
+        assert ask(program, "os.system('flock -n data true') >> 8") == "1"
+        os.close(outside)
+        assert ask(program, "libc = ctypes.CDLL(None); changes = libc.inotify_init(); libc.inotify_add_watch(changes, b'data', 0x100)") == "ok"
+        machine.write("data/new", "")
+        assert ask(program, "select.select([changes], [], [], 60)[0] and os.read(changes, 999)[16:19]") == "b'new'"
+        assert finish(program) == 0 and "is not writable" not in machine.log()
+
+
+CONNECTIONS = """
+import concurrent.futures, os, signal, sqlite3
+def work(name):
+    for _ in range(100):
+        db = sqlite3.connect(name, timeout=600, isolation_level=None)
+        db.executescript("BEGIN IMMEDIATE; UPDATE t SET x = x + 1; COMMIT")
+        db.close()
+    return sqlite3.connect(name, timeout=600).execute("SELECT x FROM t").fetchone()[0]
+sqlite3.connect("data/sub/app.db").executescript("PRAGMA journal_mode = WAL; CREATE TABLE t AS SELECT 1000 AS x")
+with concurrent.futures.ThreadPoolExecutor() as pool:
+    others = pool.map(work, ["data/app.db", "data/sub/app.db", "data/sub/app.db", os.path.abspath("data/sub/../app.db")])
+    signal.signal(signal.SIGALRM, lambda *_: None)
+    signal.setitimer(signal.ITIMER_REAL, 0.0003, 0.0003)
+    work("data/app.db")
+    signal.setitimer(signal.ITIMER_REAL, 0)
+    list(others)
+print(work("data/app.db"), work("data/sub/app.db"))
+"""
+
+
+def connections_get_their_own_wal(workspace):
+    """Signals interrupt the opens of one thread. The innocent threads use a local database of the same name."""
+    with with_folder(workspace) as machine:
+        launcher = f'{OTHER_USER} {LAUNCHER} -- "$@"'
+        assert machine.call("unshare", "-m", "sh", "-ec", launcher, "sh", PYTHON, "-c", CONNECTIONS).stdout == "407 1300\n"
+
+
+def program_changes_its_user(workspace):
+    """As in a container, root may not trace it. After a change without exec, nobody may read its memory."""
+    with with_folder(workspace) as machine:
+        os.chown(machine.path("data"), NOBODY, NOBODY)
+        launcher = f'{READ_ONLY} setpriv --bounding-set -sys_ptrace {LAUNCHER} -- "$@"'
+        update = ("import sqlite3; db = sqlite3.connect('data/app.db', isolation_level=None); "
+                  "print(db.execute('UPDATE t SET x = x + 1 RETURNING x').fetchall())")
+        for at, words in enumerate(([*AS_NOBODY.split(), PYTHON, "-c", update], [PYTHON, "-c", f"import os; os.setuid({NOBODY}); {update}"])):
+            assert machine.call("unshare", "-m", "sh", "-ec", launcher, "sh", *words).stdout == f"[({8 + at},)]\n"
+
+
+def folder_is_served_without_seccomp(workspace):
+    with with_folder(workspace) as machine:
+        machine.call("install", "-d", "-o", str(NOBODY), "data/other")
+        program = start(machine, OTHER_USER.replace("exec", f"exec {shlex.join(forbidding('seccomp', 'kill'))}"))
+        assert ask(program, "db = connect('data/app.db'); db.execute('UPDATE t SET x = 8')") == "ok"
+        assert ask(program, "open('data/sub/a', 'w').close(); os.rename('data/sub/a', 'data/other/a')") == "ok"
+        assert ask(program, "one(db, 'SELECT x FROM t')") == "8"
+        assert finish(program) == 0 and "serves that whole folder" in machine.log() and "excludes no process outside" in machine.log()
 
 
 def plain_file_is_not_imported(workspace):
@@ -95,5 +153,5 @@ def volume_below_a_read_only_folder(workspace):
         assert finish(program) == 0 and machine.is_placeholder("data/sub/b.db") and "is not writable" not in machine.log(), machine.log()
 
 
-SCENES = scenes(slow=prepared(need_mount, other_files_are_shared, rename_between_subfolders_is_refused, plain_file_is_not_imported,
-                              volume_below_a_read_only_folder), memory=True)
+SCENES = scenes(slow=prepared(need_mount, other_files_are_shared, folder_is_that_on_disk, connections_get_their_own_wal, program_changes_its_user,
+                              folder_is_served_without_seccomp, plain_file_is_not_imported, volume_below_a_read_only_folder), memory=True)

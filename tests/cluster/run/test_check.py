@@ -214,7 +214,6 @@ def what_the_mount_refuses(workspace):
         (["--db", "site/app.db"], "os.system('mkdir site') == 0 or exit(1)", "If an installer wants to create it"),
         (folder, f"{read}; shutil.copy('data/app.db', 'data/copy.db')", "Give --import"),
         (folder, f"{read}; {maps})", "makes a shared mapping of"),
-        (folder, f"{read}; os.system('flock data true')", "would exclude no other launcher"),
         (folder, f"{read}; os.mkfifo('data/pipe')", "creates the pipe"),
         (folder, f"{read}; os.system('tar --one-file-system -cf /dev/null .')", "would leave it out"),
         (["--db", "data/new.db"], "shutil.copy('template', 'data/new.db'); sql('SELECT * FROM t', 'data/new.db')", "adopt it with --import"),
@@ -224,6 +223,7 @@ def what_the_mount_refuses(workspace):
         (folder, f"{read}; socket.socket(socket.AF_UNIX).bind('data/socket')", "creates the socket"),
     ]
     served = [
+        (folder, f"{read}; os.system('flock data true')"),
         (single, f"{read}; {maps})"),
         (folder, f"{read}; {maps}, mmap.MAP_PRIVATE); "
                  "sql('PRAGMA journal_mode = WAL;PRAGMA mmap_size = 99999;CREATE TABLE t(x);PRAGMA wal_checkpoint;SELECT * FROM t', 'data/local')"),

@@ -1,0 +1,56 @@
+// Interceptor: answers the two calls of the program that FUSE does not see (docs/internals/mount.md, "Calls that FUSE does not see"):
+// a flock() on a folder of the mount, and the open of a -wal or -shm in a folder that is not writable. It has a thread of its own.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "base/lane.h"
+#include "cli/mount/call_filter.h"
+#include "cli/mount/files/virtual_place.h"
+#include "cli/mount/mount_namespace.h"
+
+namespace cli::mount {
+
+class Interceptor {
+ public:
+  explicit Interceptor(MountNamespace& mounts) : mounts_(mounts) {}
+
+  // On the thread that starts the program, between MountNamespace::enter() and start(). False: the system allows no filter.
+  bool install(CallFilter::Kinds kinds);
+  // Before start(). `path`: of the placeholder, without links. Each path has one place.
+  std::shared_ptr<Place> place_at(const std::string& path, const std::shared_ptr<DatabaseFile>& file);
+  // The calls wait until then.
+  void start();
+
+ private:
+  using Call = CallFilter::Call;
+  struct Waiter {
+    Call call;
+    base::Micros since = 0;
+  };
+  // A signal has come between the open and the answer. SQLite repeats its call, but a connection opens each file only once.
+  struct Undelivered {
+    std::uint64_t path_address = 0;
+    Descriptor file;
+  };
+
+  void serve();
+  // False: the folder is locked, and the call goes on waiting.
+  bool try_flock(const Waiter& waiter);
+  void answer_open(const Call& call);
+  SharedNode side_file_for(const Call& call, const std::optional<std::string>& path);
+
+  MountNamespace& mounts_;
+  CallFilter filter_;
+  bool is_installed_ = false;
+  bool can_copy_descriptors_ = false;
+  std::map<std::string, std::shared_ptr<VirtualPlace>> places_;
+  std::map<pid_t, Undelivered> undelivered_;  // by thread. The descriptors are those of MountNamespace::run()
+  std::unique_ptr<base::ThreadLane> lane_;
+};
+
+}  // namespace cli::mount
