@@ -8,7 +8,7 @@ add_executable(hiqlite
     join/settings_command.cc join/token_command.cc
     mount/connection.cc mount/database.cc mount/file_copy.cc mount/journal_file.cc mount/journal_mode.cc mount/local_view.cc
     mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/use_watch.cc mount/wal_mode.cc
-    mount/call_filter.cc mount/interceptor.cc
+    mount/call_filter.cc mount/interceptor.cc mount/program_memory.cc
     mount/files/bound_file.cc mount/files/covered_folder.cc mount/files/database_file.cc mount/files/database_handle.cc mount/files/file_locks.cc
     mount/files/member_node.cc mount/files/place.cc mount/files/plain_node.cc mount/files/requester.cc mount/files/virtual_place.cc
     ready/ready_check.cc

@@ -6,7 +6,6 @@
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
-#include <sys/uio.h>
 #include <sys/un.h>
 
 #include <algorithm>
@@ -15,7 +14,6 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 
 #include "base/file_names.h"
 #include "base/os/file_owner.h"
@@ -23,6 +21,7 @@
 #include "cli/mount/call_filter.h"
 #include "cli/mount/file_lock.h"
 #include "cli/mount/files/requester.h"
+#include "cli/mount/program_memory.h"
 #include "cli/run/database_header.h"
 #include "cli/run/mapped_path.h"
 
@@ -31,6 +30,7 @@ namespace {
 
 namespace fs = std::filesystem;
 using mount::FileLock;
+using mount::read_memory;
 
 constexpr char kExclusive[] = "uses locking_mode=EXCLUSIVE or the VFS unix-excl; use the defaults";
 constexpr char kLockless[] = "uses it without SQLite's file locks, as with nolock=1; use the defaults";
@@ -46,9 +46,6 @@ constexpr char kSkips[] = "makes a backup with --one-file-system or -x, which wo
 constexpr std::size_t kPathsMax = 100'000;       // of each kind
 constexpr std::uint64_t kNoOffset = UINT64_MAX;  // the call names none
 constexpr base::Micros kCommitMax = base::kSecond;
-constexpr std::uint64_t kSearchedMax = std::uint64_t{1} << 30;  // bytes of a process
-constexpr std::size_t kSearchPart = 1 << 20;
-constexpr std::size_t kPragmaMax = 64;
 
 bool has_content(const std::string& path) {
   std::error_code missing;
@@ -81,17 +78,6 @@ void remember(Set& set, Value value) {
   if (set.size() < kPathsMax) set.insert(std::move(value));
 }
 
-// `text` is in lower case.
-bool has_exclusive_pragma(std::string_view text) {
-  constexpr std::string_view kName = "locking_mode";
-  for (std::size_t at = 0; (at = text.find(kName, at)) != std::string_view::npos;) {
-    at += kName.size();
-    const std::size_t value = text.find_first_not_of(" =('\"", at);
-    if (value != at && value != std::string_view::npos && text.substr(value).starts_with("exclusive")) return true;
-  }
-  return false;
-}
-
 }  // namespace
 
 // --- the present call -------------------------------------------------------------------------------------------------------
@@ -99,15 +85,6 @@ bool has_exclusive_pragma(std::string_view text) {
 pid_t MountUses::process() { return process_ != 0 ? process_ : process_ = mount::process_of(thread_); }
 
 std::string MountUses::proc(const std::string& name) const { return "/proc/" + std::to_string(thread_) + "/" + name; }
-
-// It ends where the mapping does.
-std::string MountUses::read_memory(std::uint64_t address, std::size_t length) const {
-  std::string bytes(length, '\0');
-  const iovec ours{bytes.data(), length};
-  const iovec theirs{reinterpret_cast<void*>(address), length};  // NOLINT(performance-no-int-to-ptr)
-  bytes.resize(static_cast<std::size_t>(std::max<ssize_t>(0, ::process_vm_readv(thread_, &ours, 1, &theirs, 1, 0))));
-  return bytes;
-}
 
 std::string MountUses::file_of(int fd) const {
   std::error_code gone;
@@ -124,7 +101,7 @@ std::string MountUses::resolve(int folder, const std::string& name) const {
 }
 
 std::string MountUses::path_at(std::uint64_t folder, std::uint64_t address) const {
-  const std::string bytes = read_memory(address, PATH_MAX);
+  const std::string bytes = read_memory(thread_, address, PATH_MAX);
   return resolve(static_cast<int>(folder), bytes.substr(0, bytes.find('\0')));
 }
 
@@ -142,27 +119,6 @@ std::vector<MountUses::Connection*> MountUses::connections_of_process() {
   for (auto& [key, connection] : connections_)
     if (key.first == process()) found.push_back(&connection);
   return found;
-}
-
-// A reader in that mode makes the calls of one long transaction. So the pragma's text decides.
-bool MountUses::asks_for_exclusive_mode() {
-  if (!searched_.insert(process()).second) return false;
-  std::ifstream maps(proc("maps"));
-  std::uint64_t searched = 0;
-  for (std::string line; searched < kSearchedMax && std::getline(maps, line);) {
-    std::uint64_t begin = 0;
-    std::uint64_t end = 0;
-    char dash = 0;
-    std::string rights;
-    std::istringstream(line) >> std::hex >> begin >> dash >> end >> rights;
-    if (rights != "rw-p" && (rights != "r--p" || line.find(".so") != std::string::npos)) continue;
-    for (; begin < end && searched < kSearchedMax; begin += kSearchPart, searched += kSearchPart) {
-      std::string text = read_memory(begin, std::min<std::uint64_t>(end - begin, kSearchPart + kPragmaMax));
-      for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-      if (has_exclusive_pragma(text)) return true;
-    }
-  }
-  return false;
 }
 
 // --- what a call means ------------------------------------------------------------------------------------------------------
@@ -192,7 +148,7 @@ void MountUses::note_connection(const std::string& path) {
 // After a commit with a rollback journal, SQLite returns to SHARED before it unlocks, unless its locking mode is EXCLUSIVE.
 void MountUses::note_lock(int fd, std::uint64_t address) {
   struct flock range {};
-  const std::string bytes = read_memory(address, sizeof range);
+  const std::string bytes = read_memory(thread_, address, sizeof range);
   std::memcpy(&range, bytes.data(), bytes.size());
   Connection* connection = connection_of(fd);
   if (connection == nullptr && FileLock::of(range, 0).is_of_sqlite()) {
@@ -278,7 +234,7 @@ void MountUses::note_move(const std::string& from, const std::string& to) {
 
 void MountUses::note_bind(std::uint64_t address, std::uint64_t length) {
   sockaddr_un name{};
-  const std::string bytes = read_memory(address, std::min<std::uint64_t>(length, sizeof name - 1));
+  const std::string bytes = read_memory(thread_, address, std::min<std::uint64_t>(length, sizeof name - 1));
   std::memcpy(&name, bytes.data(), bytes.size());
   if (name.sun_family == AF_UNIX && name.sun_path[0] != '\0')
     remember(specials_, std::pair(resolve(AT_FDCWD, name.sun_path), "creates the socket "));
@@ -292,7 +248,8 @@ void MountUses::note_bind(std::uint64_t address, std::uint64_t length) {
 
 void MountUses::note_end(const Connection& connection) {
   const bool keeps_lock = connection.wrote_at != 0 && base::now() >= connection.wrote_at + kCommitMax;
-  if (keeps_lock || (connection.is_shared && !connection.has_wal && asks_for_exclusive_mode()))
+  if (keeps_lock || (connection.is_shared && !connection.has_wal && searched_.insert(process()).second &&
+                     mount::asks_for_exclusive_mode(thread_)))
     refuse(connection.path, kExclusive);
 }
 
@@ -367,7 +324,7 @@ void MountUses::note(pid_t thread, const TracedCall& call) {
     case SYS_setxattr:
     case SYS_lsetxattr:
     case SYS_fsetxattr:  // cp and shutil copy an ACL, and go on without it
-      if (!read_memory(arguments[1], 8).starts_with("system."))
+      if (!read_memory(thread_, arguments[1], 8).starts_with("system."))
         remember(specials_,
                  std::pair(call.number == SYS_fsetxattr ? file_of(fd)
                                                         : path_at(static_cast<std::uint64_t>(AT_FDCWD), arguments[0]),

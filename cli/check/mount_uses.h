@@ -62,13 +62,11 @@ class MountUses {
   // --- of the present call ---
   pid_t process();
   [[nodiscard]] std::string proc(const std::string& name) const;
-  [[nodiscard]] std::string read_memory(std::uint64_t address, std::size_t length) const;
   [[nodiscard]] std::string file_of(int fd) const;
   [[nodiscard]] std::string resolve(int folder, const std::string& name) const;
   [[nodiscard]] std::string path_at(std::uint64_t folder, std::uint64_t address) const;
   Connection* connection_of(int fd);
   std::vector<Connection*> connections_of_process();
-  bool asks_for_exclusive_mode();
 
   pid_t thread_ = 0;
   pid_t process_ = 0;  // 0: not looked up yet

@@ -10,6 +10,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "cli/mount/files/file_system.h"
+#include "cli/mount/program_memory.h"
 #include "cli/run/child.h"
 
 namespace cli::mount {
@@ -205,6 +206,11 @@ void DatabaseHandle::tick() {
   if (is_older(connection_.needs_wal_since(), kTurnMax) && !is_stopped(locker_)) connection_.end_need_of_wal();
   if (is_older(connection_.keeps_lock_since(), kLockAfterCommitMax) && !is_stopped(locker_))
     file_->all.on_trouble(Trouble::kKeptLock, file_->database, locker_);
+  if (!has_judged_empty_read_ && is_older(connection_.reads_empty_since(), kLockAfterCommitMax) && !is_stopped(locker_))
+    if (const auto exists = file_->database.exists(base::now()); exists && *exists) {
+      has_judged_empty_read_ = true;
+      if (asks_for_exclusive_mode(locker_)) file_->all.on_trouble(Trouble::kKeptLock, file_->database, locker_);
+    }
   if (is_older(connection_.reads_empty_since(), kEmptyReadMax))
     file_->database.tell(
         "a connection has kept its read lock for over 10 s, from before the database was created, and sees no commit. "

@@ -90,6 +90,19 @@ def no_reader_stays_stale(workspace):
         assert machine.sql("SELECT count(*) FROM t", db="a.db") == ["1"]
 
 
+def reader_of_a_new_database_does_not_stay_stale(workspace):
+    """Both have locked the empty file. The innocent reader is in a long transaction. It begins first, so its launcher has looked as often."""
+    tables = "one(db, 'SELECT count(*) FROM sqlite_master')"
+    with machines(workspace, 1) as (_, (machine,)):
+        innocent, reader = start_python(machine), start_python(machine)
+        for program, first in (innocent, "BEGIN"), (reader, "PRAGMA locking_mode = EXCLUSIVE"):
+            assert ask(program, f"db = connect(); db.executescript('{first}')") == "ok" and ask(program, tables) == "0"
+        machine.run("sqlite3", "app.db", "CREATE TABLE t(x)", options=["--mount"])
+        assert reader.wait(PATIENCE) == LOST_WRITE_STATUS and "app.db: the program keeps its lock" in machine.log()
+        machine.wait_for_log("has kept its read lock")
+        assert ask(innocent, "db.execute('COMMIT')") == "ok" and ask(innocent, tables) == "1" and finish(innocent) == 0
+
+
 def rollback_journal_beside_another_database_is_reported(workspace):
     """The program may expect one atomic commit for both."""
     with machines(workspace, 1) as (_, (machine,)):
@@ -97,6 +110,8 @@ def rollback_journal_beside_another_database_is_reported(workspace):
         for mode, options, count in ("wal", ["--db", "b.db"], 0), ("delete", [], 0), ("delete", ["--db", "b.db"], 1):
             script = f"PRAGMA journal_mode = {mode}; INSERT INTO t VALUES (1); INSERT INTO t VALUES (2)"
             assert machine.run("sqlite3", "app.db", script, options=["--mount", *options]).stderr.count("commits each by itself") == count
+        machine.run("sqlite3", "data/a.db", "CREATE TABLE t(x)", db="data/*.db", options=["--mount"])
+        assert "commits each by itself" in machine.run("sqlite3", "data/a.db", script, db="data/*.db", options=["--mount"]).stderr
 
 
 def padded_commits_under_a_cursor(workspace):
@@ -337,6 +352,6 @@ SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                               forked_processes_take_turns, child_ends_with_the_connection, leaving_wal_mode_empties_the_cache,
                               reader_after_contention_holds_up_no_writer, earlier_contention_refuses_no_write, computing_transaction_is_not_idle,
                               any_journal_mode_creates_a_database, no_reader_stays_stale, padded_commits_under_a_cursor,
-                              rollback_journal_beside_another_database_is_reported,
+                              rollback_journal_beside_another_database_is_reported, reader_of_a_new_database_does_not_stay_stale,
                               killed_writer_ends_without_a_quorum, full_disk_is_reported),
                 soak=prepared(need_mount, writer_gets_its_turn), memory=True)
