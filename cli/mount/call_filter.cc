@@ -5,7 +5,6 @@
 #include <linux/audit.h>
 #include <linux/filter.h>
 #include <linux/seccomp.h>
-#include <poll.h>
 #include <sys/ioctl.h>
 #include <sys/prctl.h>
 #include <sys/syscall.h>
@@ -68,25 +67,33 @@ constexpr bool kKnowsProcessor = true;
 constexpr bool kKnowsProcessor = false;
 #endif
 
-constexpr std::size_t kBlockLength = 13;
+constexpr std::size_t kBlockLength = 16;
 
+// A signal can end a held call with EINTR, which SQLite and Go repeat. So an open of Perl, say, must not be held. SQLite follows no link
+// since 3.31, and gives a -wal the mode of its database. Older drivers in Go do neither, but their code has a low address.
 // A jump names how many instructions it skips.
-std::array<sock_filter, kBlockLength> block_for(const Numbers& numbers, CallFilter::Kinds kinds) {
+std::array<sock_filter, kBlockLength> block_for(const Numbers& numbers, CallFilter::Kinds kinds, bool is_openat) {
   constexpr std::uint16_t kLoad = BPF_LD | BPF_W | BPF_ABS;
   constexpr std::uint16_t kIfEqual = BPF_JMP | BPF_JEQ | BPF_K;
-  constexpr std::uint32_t kArguments = offsetof(seccomp_data, args);
+  const std::uint32_t flags = offsetof(seccomp_data, args) + (is_openat ? 16 : 8);
   return {{{kLoad, 0, 0, offsetof(seccomp_data, arch)},
-           {kIfEqual, 0, 11, numbers.architecture},
+           {kIfEqual, 0, 14, numbers.architecture},
            {kLoad, 0, 0, offsetof(seccomp_data, nr)},
-           {kIfEqual, 8, 0, kinds.flock ? numbers.flock : kNoCall},
-           {kIfEqual, 0, 2, kinds.open ? numbers.open : kNoCall},
-           {kLoad, 0, 0, kArguments + 8},
-           {BPF_JMP | BPF_JA, 0, 0, 2},
-           {kIfEqual, 0, 3, kinds.open ? numbers.openat : kNoCall},
-           {kLoad, 0, 0, kArguments + 16},
+           {kIfEqual, 11, 0, kinds.flock ? numbers.flock : kNoCall},
+           {kIfEqual, 0, 11,
+            !kinds.open ? kNoCall
+            : is_openat ? numbers.openat
+                        : numbers.open},
+           {kLoad, 0, 0, flags},
            {BPF_ALU | BPF_AND | BPF_K, 0, 0, O_ACCMODE | O_CREAT | O_EXCL | O_TRUNC | O_APPEND | O_CLOEXEC},
-           {kIfEqual, 1, 0, O_RDWR | O_CREAT | O_CLOEXEC},
-           {BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW},
+           {kIfEqual, 0, 8, O_RDWR | O_CREAT | O_CLOEXEC},
+           {kLoad, 0, 0, flags},
+           {BPF_JMP | BPF_JSET | BPF_K, 5, 0, O_NOFOLLOW},
+           {kLoad, 0, 0, offsetof(seccomp_data, instruction_pointer) + 4},
+           {kIfEqual, 3, 0, 0},
+           {kLoad, 0, 0, flags + 8},
+           {kIfEqual, 2, 0, 0666},
+           {kIfEqual, 1, 0, 0777},
            {BPF_RET | BPF_K, 0, 0, kNotify}}};
 }
 
@@ -121,10 +128,11 @@ Descriptor CallFilter::copy_descriptor(pid_t process, int fd) {
 }
 
 bool CallFilter::install(Kinds kinds) {
-  std::array<sock_filter, kNumbers.size() * kBlockLength + 1> code{};
+  std::array<sock_filter, 2 * kNumbers.size() * kBlockLength + 1> code{};
   std::size_t length = 0;
   for (const Numbers& numbers : kNumbers)
-    for (const sock_filter& instruction : block_for(numbers, kinds)) code[length++] = instruction;
+    for (const bool is_openat : {false, true})
+      for (const sock_filter& instruction : block_for(numbers, kinds, is_openat)) code[length++] = instruction;
   code.back() = {BPF_RET | BPF_K, 0, 0, SECCOMP_RET_ALLOW};
   const sock_fprog program{code.size(), code.data()};
   listener_ = Descriptor(
@@ -132,10 +140,9 @@ bool CallFilter::install(Kinds kinds) {
   return listener_.get() >= 0;
 }
 
-std::optional<CallFilter::Call> CallFilter::receive(int timeout_ms) {
-  pollfd waiting{listener_.get(), POLLIN, 0};
+std::optional<CallFilter::Call> CallFilter::receive() {
   Notification note;
-  if (::poll(&waiting, 1, timeout_ms) != 1 || ::ioctl(listener_.get(), kReceive, &note) != 0) return std::nullopt;
+  if (::ioctl(listener_.get(), kReceive, &note) != 0) return std::nullopt;
   const auto number = static_cast<std::uint32_t>(note.data.nr);
   for (const Numbers& numbers : kNumbers) {
     if (numbers.architecture != note.data.arch) continue;

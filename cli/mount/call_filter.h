@@ -33,8 +33,8 @@ class CallFilter {
 
   // For this thread, and the threads and processes that it starts. False: see errno.
   bool install(Kinds kinds);
-  // `timeout_ms`: -1 for none.
-  std::optional<Call> receive(int timeout_ms);
+  // Nothing: the call has ended meanwhile.
+  std::optional<Call> receive();
   // A signal ends the wait. The thread may then repeat its call, with another id.
   bool is_waiting(const Call& call);
 

@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
-#include <sys/ioctl.h>
 
 #include <algorithm>
 #include <filesystem>
@@ -12,15 +11,18 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "cli/mount/files/file_system.h"
+#include "vfs/lock/busy_wait.h"
 
 namespace cli::mount {
 namespace {
 
 namespace fs = std::filesystem;
 
-constexpr int kLockLookMs = 10;
+constexpr base::Micros kOwnLockLook = 10 * base::kMillisecond;
 
-constexpr char kRightToTrace[] = "give the launcher CAP_SYS_PTRACE, and allow the system call pidfd_getfd";
+constexpr char kCannotPassOn[] =
+    "hiqlite: the program takes a flock that the launcher cannot pass on. On a folder of the mount, that lock excludes "
+    "no process outside this launcher; give the launcher CAP_SYS_PTRACE, and allow the system call pidfd_getfd";
 
 // The thread may have called chroot(), or know the folder by another name.
 bool names_folder(pid_t thread, const fs::path& path, const fs::path& folder) {
@@ -48,37 +50,60 @@ void Interceptor::start() {
 }
 
 void Interceptor::serve() {
-  std::vector<Waiter> waiters;
-  for (base::Micros looked_at = 0;;) {
-    const std::optional<Call> call = filter_.receive(waiters.empty() ? -1 : kLockLookMs);
-    if (call && !call->is_flock) answer_open(*call);
-    if (call && call->is_flock && !try_flock({*call, base::now()})) waiters.push_back({*call, base::now()});
-    if (base::now() < looked_at + kLockLookMs * base::kMillisecond) continue;
-    looked_at = base::now();
-    std::erase_if(waiters, [this](const Waiter& each) { return !filter_.is_waiting(each.call) || try_flock(each); });
-  }
+  for (;;)
+    if (const std::optional<Call> call = filter_.receive()) call->is_flock ? answer_flock(*call) : answer_open(*call);
 }
 
-// The request goes through the program's own open file, so the lock is shared and ends as any flock() does.
-bool Interceptor::try_flock(const Waiter& waiter) {
-  const Call& call = waiter.call;
-  const auto fd = static_cast<int>(call.subject);
-  const Descriptor file = open_in_proc(call.thread, "fd/" + std::to_string(fd), O_PATH | O_DIRECTORY);
-  const bool is_other = file.get() >= 0 ? device_of(path_of(file)) != mounts_.files_device() : errno != EACCES;
-  if (is_other || (call.flags & ~kFlockBits) != 0) return filter_.pass_on(call), true;
-  std::optional<int> error;
-  if (can_copy_descriptors_ && file.get() >= 0)
-    mounts_.run([&] {
-      if (const Descriptor folder = CallFilter::copy_descriptor(process_of(call.thread), fd); folder.get() >= 0)
-        error = ::ioctl(folder.get(), kFlockRequest + static_cast<unsigned>(call.flags)) == 0 ? 0 : errno;
-    });
-  if (!error && filter_.is_waiting(call))
-    base::tell_once(std::string("hiqlite: the program takes a flock that the launcher cannot pass on. On a folder of "
-                                "the mount, that lock excludes no process outside this launcher; ") +
-                    kRightToTrace);
-  if (!error) return filter_.pass_on(call), true;
-  if (*error == EAGAIN && ((call.flags & LOCK_NB) == 0 || base::now() < waiter.since + kReleaseDelayMax)) return false;
-  return filter_.answer(call, *error), true;
+void Interceptor::answer_flock(const Call& call) {
+  const Descriptor file =
+      open_in_proc(call.thread, "fd/" + std::to_string(static_cast<int>(call.subject)), O_PATH | O_DIRECTORY);
+  if (file.get() >= 0 ? device_of(path_of(file)) != mounts_.files_device() : errno != EACCES)
+    return filter_.pass_on(call);
+  if (file.get() < 0) return give_up_flock(call);
+  SharedHandle handle = try_flock(call);
+  if (handle == nullptr) return;
+  const auto idle = std::find_if(waiters_.begin(), waiters_.end(), [](const Waiter& each) { return !each.is_busy; });
+  Waiter& waiter = idle != waiters_.end() ? *idle : waiters_.emplace_back();
+  waiter.is_busy = true;
+  waiter.lane->post([this, call, &waiter, handle = std::move(handle)]() mutable {
+    wait_for_flock(call, std::move(handle));
+    waiter.is_busy = false;
+  });
+}
+
+// The program's open file gets the kernel's own lock too. That one ends within close(), while the mount hears of the close later.
+SharedHandle Interceptor::try_flock(const Call& call) {
+  const base::MutexLock lock(flock_mutex_);
+  Descriptor folder;  // of MountNamespace::run()
+  SharedHandle handle;
+  int error = 0;
+  mounts_.run([&] {
+    if (can_copy_descriptors_)
+      folder = CallFilter::copy_descriptor(process_of(call.thread), static_cast<int>(call.subject));
+    error = folder.get() < 0 || ::flock(folder.get(), call.flags | LOCK_NB) == 0 ? 0 : errno;
+    if (folder.get() >= 0 && (error == 0 || error == EAGAIN)) handle = handle_of_folder(folder.get());
+  });
+  if (handle != nullptr && error == 0) error = handle->flock({}, call.flags | LOCK_NB);
+  if (handle != nullptr && error != 0) handle->flock({}, LOCK_UN | LOCK_NB);
+  mounts_.run([&] {
+    const Descriptor closed = std::move(folder);
+    if (handle != nullptr && error != 0) ::flock(closed.get(), LOCK_UN);
+  });
+  if (handle == nullptr && (error == 0 || error == EAGAIN)) return give_up_flock(call), nullptr;
+  if (error == EAGAIN && (call.flags & LOCK_NB) == 0) return handle;
+  return filter_.answer(call, error), nullptr;
+}
+
+void Interceptor::give_up_flock(const Call& call) {
+  if (filter_.is_waiting(call)) base::tell_once(kCannotPassOn);
+  filter_.pass_on(call);
+}
+
+// A process that cannot be traced has only the kernel's own lock.
+void Interceptor::wait_for_flock(const Call& call, SharedHandle handle) {
+  const Requester requester{.is_interrupted = [&] { return !filter_.is_waiting(call); }};
+  while (handle != nullptr && !requester.is_interrupted() && handle->flock(requester, call.flags) != EINTR)
+    if (handle = try_flock(call); handle != nullptr) vfs::pause_for(kOwnLockLook);
 }
 
 // A node is missing for all processes but that of its connection.

@@ -2,11 +2,12 @@
 // a flock() on a folder of the mount, and the open of a -wal or -shm in a folder that is not writable. It has a thread of its own.
 #pragma once
 
+#include <atomic>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include "base/lane.h"
 #include "cli/mount/call_filter.h"
@@ -19,18 +20,18 @@ class Interceptor {
  public:
   explicit Interceptor(MountNamespace& mounts) : mounts_(mounts) {}
 
-  // On the thread that starts the program, between MountNamespace::enter() and start(). False: the system allows no filter.
+  // On the thread that starts the program, within MountNamespace::start(). False: the system allows no filter.
   bool install(CallFilter::Kinds kinds);
   // Before start(). `path`: of the placeholder, without links. Each path has one place.
   std::shared_ptr<Place> place_at(const std::string& path, const std::shared_ptr<DatabaseFile>& file);
-  // The calls wait until then.
+  // On a thread without the filter. The calls wait until then.
   void start();
 
  private:
   using Call = CallFilter::Call;
   struct Waiter {
-    Call call;
-    base::Micros since = 0;
+    std::atomic<bool> is_busy = false;
+    const std::unique_ptr<base::ThreadLane> lane = base::ThreadLane::start("hql-flock");
   };
   // A signal has come between the open and the answer. SQLite repeats its call, but a connection opens each file only once.
   struct Undelivered {
@@ -39,8 +40,11 @@ class Interceptor {
   };
 
   void serve();
-  // False: the folder is locked, and the call goes on waiting.
-  bool try_flock(const Waiter& waiter);
+  void answer_flock(const Call& call);
+  // Null: the call has its answer. Otherwise the folder is locked, and the call waits for that handle.
+  SharedHandle try_flock(const Call& call);
+  void give_up_flock(const Call& call);
+  void wait_for_flock(const Call& call, SharedHandle handle);
   void answer_open(const Call& call);
   SharedNode side_file_for(const Call& call, const std::optional<std::string>& path);
 
@@ -50,6 +54,8 @@ class Interceptor {
   bool can_copy_descriptors_ = false;
   std::map<std::string, std::shared_ptr<VirtualPlace>> places_;
   std::map<pid_t, Undelivered> undelivered_;  // by thread. The descriptors are those of MountNamespace::run()
+  base::Mutex flock_mutex_;
+  std::deque<Waiter> waiters_;
   std::unique_ptr<base::ThreadLane> lane_;
 };
 

@@ -145,8 +145,9 @@ base::Status MountNamespace::enter(const std::string& point, const std::function
   return ::unshare(CLONE_NEWNS) == 0 ? mount_files() : no_right("unshare");
 }
 
-base::Status MountNamespace::start() {
+base::Status MountNamespace::start(const std::function<void()>& prepare) {
   lane_ = base::ThreadLane::start("hql-bind");
+  prepare();
   return run_on(*lane_, [this]() -> base::Status {
     if (::unshare(CLONE_FILES) != 0) return no_right("unshare");
     // It keeps the number, so that no descriptor of this thread seems to be the device.
@@ -181,7 +182,14 @@ base::Result<MountNamespace::Folder> MountNamespace::pin(const std::string& path
 int MountNamespace::act_for(pid_t thread, const Folder& folder, const Act& act) {
   return run_on(*lane_, [&] {
     const ino_t other = thread > 0 ? namespace_of(std::to_string(thread)) : 0;
-    if (other == 0 || other == own_namespace_ || process_of(thread) == 0) return act(own_point(), name_of(folder.fd));
+    if (other == 0 || other == own_namespace_ || process_of(thread) == 0) {
+      const Descriptor top(
+          ::open(folder.path.c_str(), O_PATH | O_CLOEXEC));  // the program may have bound the folder over itself
+      std::error_code gone;
+      return act(
+          own_point(),
+          name_of(std::filesystem::equivalent(name_of(top.get()), name_of(folder.fd), gone) ? top.get() : folder.fd));
+    }
     return run_on(*base::ThreadLane::start("hql-visit"), [&] {
       const Descriptor mounts(::open(("/proc/" + std::to_string(thread) + "/ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));
       return ::unshare(CLONE_FS) == 0 && ::setns(mounts.get(), CLONE_NEWNS) == 0 ? act(point_, folder.path) : errno;

@@ -62,11 +62,9 @@ class MountProcess {
     const std::string directory = std::filesystem::current_path(missing);
     HQL_ASSIGN(point, make_mount_point(settings_.data_dir));
     HQL_TRY(mounts_.enter(point, [this] { outside_ = base::ThreadLane::start("hql-outside"); }));
-    intercept_calls();
-    HQL_TRY(mounts_.start());
+    HQL_TRY(mounts_.start([this] { intercept_calls(); }));
     const Descriptor changes(::open("/proc/self/mountinfo", O_RDONLY | O_CLOEXEC));
     HQL_TRY(run_on(*outside_, [&] { return serve(point); }));
-    interceptor_.start();
     for (const Cover& cover : covers_)
       if (cover.is_folder && is_below(directory, cover.place())) mounts_.change_directory(directory);
     withhold_right_to_mount();
@@ -114,12 +112,7 @@ class MountProcess {
       kinds.open = kinds.open || !mapped.is_pattern();
       kinds.flock = kinds.flock || mapped.is_pattern() || !has_placeholder(mapped);
     }
-    if (!kinds.flock && !kinds.open) return;
-    intercepts_ = interceptor_.install(kinds);
-    if (!intercepts_)
-      say("a flock on a folder of the mount excludes no process outside this launcher. To pass such a lock on, the "
-          "launcher needs Linux 5.14, the system call seccomp, and no outer seccomp listener, such as another "
-          "launcher");
+    intercepts_ = (kinds.flock || kinds.open) && interceptor_.install(kinds);
   }
 
   // --- outside the program's mounts ---
@@ -142,6 +135,11 @@ class MountProcess {
     HQL_TRY(serve_files(mounts_.device(), has_folder ? Syncs::kYes : Syncs::kNo));
     watch_.emplace(settings_);
     for (const Cover& cover : covers_) HQL_TRY(mount(cover));
+    if (has_folder && !intercepts_)
+      say("a flock on a folder of the mount excludes no process outside this launcher. To pass such a lock on, the "
+          "launcher needs Linux 5.14, the system call seccomp, and no outer seccomp listener, such as another "
+          "launcher");
+    interceptor_.start();
     return {};
   }
 

@@ -206,8 +206,10 @@ base::Status PathGuard::follow(const MappedPath& mapped, std::vector<Guarded*>& 
   if (!has_folder) without_folder_.insert(mapped.name);
   watch_folder(guarded);
   if (has_folder && guarded.watch < 0 && !std::exchange(lacks_watch_, true))
-    say("cannot watch " + folder.string() + " (fs.inotify.max_user_instances, max_user_watches); " + mapped.given +
-        " is checked at most twice a second, and a copy of its placeholder is not noticed");
+    say("cannot watch " + folder.string() +
+        (::access(folder.c_str(), R_OK) != 0 ? ", which this user may not read; "
+                                             : " (fs.inotify.max_user_instances, max_user_watches); ") +
+        mapped.given + " is checked at most twice a second, and a copy of its placeholder is not noticed");
   if (vfs::look_at(place) == AtPath::kPlaceholder) marked.push_back(&guarded);
   return {};
 }
@@ -674,7 +676,10 @@ void PathGuard::report_reads(base::Micros until, base::Micros pause) {
     }
     if (is_due && guarded.reads.since() <= until && std::exchange(guarded.reads, {}).any() && ++count <= kReportsMax)
       say(guarded.mapped.given + " was read as a plain file, but it is only a placeholder. " + backup_advice(guarded) +
-          ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice);
+          ". If a program says \"file is not a database\", its SQLite was not reached; " + kCheckAdvice +
+          (is_unwritable(guarded.mapped.folder())
+               ? ". In a folder that is not writable, the start of another launcher can look the same"
+               : ""));
     if (guarded.reads.any() || guarded.node_file.has_report()) unreported_.insert(guarded.mapped.name);
   }
   if (count > 0) reported_at_ = base::now();

@@ -232,8 +232,11 @@ base::Result<node::Config> read_config(const std::optional<std::string>& given, 
     if (first != std::string::npos && (*given)[first] == '{') return without_file(*given, "hql_start() JSON");
     return parse_file(*given, variables, secrets, found);
   }
-  if (const auto path = variables.find("HQL_CONFIG"); path != variables.end())
+  if (const auto path = variables.find("HQL_CONFIG"); path != variables.end()) {
+    if (path->second.starts_with('{') && ::access(path->second.c_str(), F_OK) != 0)
+      return base::make_error(base::Code::kConfig, "HQL_CONFIG must name a file; give JSON text with -c");
     return parse_file(path->second, variables, secrets, found);
+  }
   if (::access("hiqlite.toml", F_OK) == 0) return parse_file("hiqlite.toml", variables, secrets, found);
   auto config = without_file("", "(defaults)");
   const std::string of_hiqlite = (variables.contains("HOME") ? variables.at("HOME") : "") + "/.hiqlite/hiqlite.toml";

@@ -96,7 +96,9 @@ class BoundPlace final : public Place {
       if (errno == 0) return claim;
       if (errno != ENOENT) break;
     }
-    database_.tell("cannot mount " + claim->files[0].name + " beside it: " + std::strerror(errno));
+    const bool is_forbidden = errno == EACCES || errno == EROFS;
+    database_.tell("cannot mount " + claim->files[0].name + " beside it: " + std::strerror(errno) +
+                   (is_forbidden ? "; make its folder writable again, or restart the launcher" : ""));
     return nullptr;
   }
 
@@ -223,6 +225,9 @@ class PathNode final : public DatabaseNode {
     lock.unlock();
     if (const int error = check_open(requester, flags); error != 0) return error;
     if (const int error = check_presence(requester, flags); error != 0) return error;
+    if (const SharedNode wal = stand_in_for_wal(file_->database, place_->path());
+        wal != nullptr && !mounts_.covers(place_->path() + "-wal"))
+      mounts_.bind(folder_, {{name_ + "-wal", wal}}, requester.thread);
     lock.lock();
     while (awaited_ != nullptr)
       if (!unbound_.wait_until(open_mutex_, base::now() + kOpenerLook) && awaited_ != nullptr &&

@@ -3,18 +3,47 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/syscall.h>
 
 #include <algorithm>
+#include <atomic>
+#include <csignal>
 
+#include "base/future.h"
+#include "base/lane.h"
 #include "base/os/posix_env.h"
+#include "cli/command.h"
 
 namespace cli::mount {
 namespace {
 
 using Type = FileLock::Type;
 
-// For the unlock of another launcher, and for signals.
+// For the signals of the program, and the end of another process's write transaction.
 constexpr base::Micros kLookEvery = 10 * base::kMillisecond;
+// The kernel tells of the last close() after that call has returned.
+constexpr base::Micros kReleaseDelayMax = 100 * base::kMillisecond;
+
+// Runs a system call that waits, and ends it if the requester gets a signal. Returns 0 or an errno.
+// The call has a thread of its own, because each interruption would cost its place in the kernel's queue.
+int wait_in_kernel(const Requester& requester, const std::function<int()>& call) {
+  struct sigaction action {};
+  action.sa_handler = [](int) {};
+  ::sigaction(SIGURG, &action, nullptr);
+  base::Future<int> error;
+  std::atomic<long> thread = 0;
+  const auto lane = base::ThreadLane::start("hql-lock");
+  lane->post([&] {
+    const sigset_t signals = signal_set({SIGURG});
+    ::pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
+    thread = ::syscall(SYS_gettid);
+    error.set(call() == 0 ? 0 : errno);
+  });
+  for (;;) {
+    if (const auto found = error.poll_until(base::now() + kLookEvery)) return *found;
+    if (thread != 0 && requester.is_interrupted()) ::syscall(SYS_tgkill, ::getpid(), thread.load(), SIGURG);
+  }
+}
 
 }  // namespace
 
@@ -32,15 +61,24 @@ Descriptor FileLocks::open(int flags) {
   return file;
 }
 
-int FileLocks::repeat(const Requester& requester, Waits waits, const std::function<int()>& attempt) {
+// Attempts alone would starve between other processes that take turns.
+int FileLocks::repeat(const Requester& requester, Waits waits, const std::function<int()>& attempt,
+                      const std::function<bool()>& queue) {
   for (;;) {
     const int error = attempt();
-    const base::MutexLock lock(mutex_);
+    base::MutexLock lock(mutex_);
     if (error == 0) changed_.notify_all();
     if (error != EAGAIN || (waits == Waits::kNo && base::now() >= closed_at_ + kReleaseDelayMax)) return error;
+    lock.unlock();
     if (waits == Waits::kYes && requester.is_interrupted()) return EINTR;
+    if (waits == Waits::kYes && queue()) continue;
+    lock.lock();
     changed_.wait_until(mutex_, base::now() + kLookEvery);
   }
+}
+
+bool FileLocks::waits_for_writer(const FileLock& lock) const {
+  return lock.covers(FileLock::kSharedRange) && writers_.size() != writers_.count(lock.process);
 }
 
 int FileLocks::try_lock(const Handle& handle, const FileLock& lock) {
@@ -58,7 +96,7 @@ int FileLocks::try_lock(const Handle& handle, const FileLock& lock) {
   if (lock.type != Type::kUnlock) {
     owner.handles.insert(&handle);
     owner.process = lock.process;
-    if (covers_sqlite && writers_.size() != writers_.count(lock.process)) return EAGAIN;
+    if (waits_for_writer(lock)) return EAGAIN;
   }
   struct flock range = lock.range();
   if (::fcntl(owner.file.get(), F_OFD_SETLK, &range) != 0) return errno;
@@ -67,7 +105,18 @@ int FileLocks::try_lock(const Handle& handle, const FileLock& lock) {
 }
 
 int FileLocks::lock(const Requester& requester, const Handle& handle, const FileLock& lock, Waits waits) {
-  return repeat(requester, waits, [&] { return try_lock(handle, lock); });
+  const auto queue = [&] {
+    base::MutexLock guard(mutex_);
+    const auto found = owners_.find(lock.owner);
+    if (found == owners_.end() || waits_for_writer(lock)) return false;
+    const Descriptor file(::fcntl(found->second.file.get(), F_DUPFD_CLOEXEC, 0));
+    guard.unlock();
+    struct flock range = lock.range();
+    const int error = wait_in_kernel(requester, [&] { return ::fcntl(file.get(), F_OFD_SETLKW, &range); });
+    return error == 0 || error == EINTR;
+  };
+  return repeat(
+      requester, waits, [&] { return try_lock(handle, lock); }, queue);
 }
 
 int FileLocks::test(FileLock& lock) {
@@ -84,7 +133,6 @@ int FileLocks::test(FileLock& lock) {
 }
 
 int FileLocks::try_flock(const Handle& handle, int operation) {
-  const base::MutexLock lock(mutex_);
   if ((operation & LOCK_UN) != 0) return flocks_.erase(&handle), 0;
   if (!flocks_.contains(&handle)) {
     Descriptor file = open(O_RDONLY);
@@ -94,9 +142,30 @@ int FileLocks::try_flock(const Handle& handle, int operation) {
   return ::flock(flocks_.at(&handle).get(), operation | LOCK_NB) == 0 ? 0 : errno;
 }
 
+// The wait for a folder can outlast its call, and must not change a later lock of the handle. So it has a descriptor of its own.
 int FileLocks::flock(const Requester& requester, const Handle& handle, int operation) {
-  return repeat(requester, (operation & LOCK_NB) != 0 ? Waits::kNo : Waits::kYes,
-                [&] { return try_flock(handle, operation); });
+  Descriptor spare;
+  bool is_granted = false;
+  const auto attempt = [&] {
+    if (spare.get() >= 0 && requester.is_interrupted()) return EINTR;
+    const base::MutexLock lock(mutex_);
+    return is_granted ? (flocks_[&handle] = std::move(spare), 0) : try_flock(handle, operation);
+  };
+  const auto queue = [&] {
+    if (const base::MutexLock lock(mutex_); spare.get() < 0) spare = open(O_RDONLY);
+    const int error = wait_in_kernel(requester, [&] { return ::flock(spare.get(), operation); });
+    is_granted = error == 0;
+    return error == 0 || error == EINTR;
+  };
+  return repeat(requester, (operation & LOCK_NB) != 0 ? Waits::kNo : Waits::kYes, attempt, queue);
+}
+
+// If a shared lock is refused, an exclusive one is held. So no open handle has a lock then.
+int FileLocks::flock_past_closed(const Handle& handle, int operation) {
+  const base::MutexLock lock(mutex_);
+  if (const int error = try_flock(handle, operation); error != EAGAIN) return error;
+  std::erase_if(flocks_, [&handle](const auto& each) { return each.first != &handle; });
+  return try_flock(handle, operation);
 }
 
 void FileLocks::flush(const Handle& handle, std::uint64_t owner, Scope scope) {

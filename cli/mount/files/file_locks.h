@@ -16,9 +16,6 @@
 
 namespace cli::mount {
 
-// The kernel tells of the last close() after that call has returned.
-inline constexpr base::Micros kReleaseDelayMax = 100 * base::kMillisecond;
-
 class FileLocks {
  public:
   // `open`: opens the file on disk with those flags.
@@ -27,6 +24,8 @@ class FileLocks {
   int lock(const Requester& requester, const Handle& handle, const FileLock& lock, Waits waits);
   int test(FileLock& lock);
   int flock(const Requester& requester, const Handle& handle, int operation);
+  // It does not wait. The caller knows that no open handle is in the way, so one that is has only not been released yet.
+  int flock_past_closed(const Handle& handle, int operation);
   // Ends the fcntl() locks of `owner`; with kOfHandle only if it has used this handle for one.
   enum class Scope : std::uint8_t { kOfHandle, kOfFile };
   void flush(const Handle& handle, std::uint64_t owner, Scope scope);
@@ -45,8 +44,11 @@ class FileLocks {
   };
   Descriptor open(int flags) REQUIRES(mutex_);
   int try_lock(const Handle& handle, const FileLock& lock);
-  int try_flock(const Handle& handle, int operation);
-  int repeat(const Requester& requester, Waits waits, const std::function<int()>& attempt);
+  [[nodiscard]] bool waits_for_writer(const FileLock& lock) const REQUIRES(mutex_);
+  int try_flock(const Handle& handle, int operation) REQUIRES(mutex_);
+  // `queue`: waits for the lock in the kernel. False: that is not possible.
+  int repeat(const Requester& requester, Waits waits, const std::function<int()>& attempt,
+             const std::function<bool()>& queue);
 
   const std::function<Descriptor(int flags)> open_;
   base::Mutex mutex_;

@@ -2,6 +2,7 @@
 #include "cli/mount/files/file_system.h"
 
 #include <fcntl.h>
+#include <sys/ioctl.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -42,9 +43,16 @@ class Root final : public Node {
     taker_ = static_cast<pid_t>(::syscall(SYS_gettid));
   }
 
+  // Keeps `handle` if the taker asks, and returns the one before.
+  SharedHandle exchange_shown(pid_t thread, SharedHandle handle) {
+    const base::MutexLock lock(mutex_);
+    return thread == taker_ ? std::exchange(shown_, std::move(handle)) : nullptr;
+  }
+
  private:
   base::Mutex mutex_;
   SharedNode offered_ GUARDED_BY(mutex_);
+  SharedHandle shown_ GUARDED_BY(mutex_);
   pid_t taker_ GUARDED_BY(mutex_) = 0;
 };
 
@@ -284,14 +292,6 @@ void on_setlk(fuse_req_t request, fuse_ino_t, fuse_file_info* file, struct flock
   });
 }
 
-void on_ioctl(fuse_req_t request, int command, const fuse_file_info* file, unsigned flags) {
-  const SharedHandle handle = handle_of(file);
-  Call call(request);
-  const bool is_flock = (flags & FUSE_IOCTL_DIR) != 0 && static_cast<unsigned>(command & ~kFlockBits) == kFlockRequest;
-  if (call.succeeds(is_flock ? handle->flock(call.requester, command & kFlockBits) : ENOTTY))
-    libfuse()->reply_ioctl(request, 0, nullptr, 0);
-}
-
 void on_init(void*, fuse_conn_info* info) {
   info->max_readahead = 32768;  // one region of a -shm
   info->want &=
@@ -343,8 +343,12 @@ fuse_lowlevel_ops operations() {
     on_handle(request, file,
               [operation](Handle& handle, const Requester& requester) { return handle.flock(requester, operation); });
   };
-  all.ioctl = [](Request request, Inode, int command, void*, fuse_file_info* file, unsigned flags, const void*, size_t,
-                 size_t) { on_ioctl(request, command, file, flags); };
+  all.ioctl = [](Request request, Inode, int, void*, fuse_file_info* file, unsigned, const void*, size_t, size_t) {
+    SharedHandle handle = handle_of(file);
+    Call call(request);
+    inodes().root->exchange_shown(call.requester.thread, std::move(handle));
+    call.answer(ENOTTY);
+  };
   all.fallocate = [](Request request, Inode, int mode, off_t offset, off_t length, fuse_file_info* file) {
     on_handle(request, file, [=](Handle& handle, const Requester&) { return handle.allocate(mode, offset, length); });
   };
@@ -374,6 +378,13 @@ base::Status serve_files(int device, Syncs syncs) {
 std::string offer(const SharedNode& node) {
   inodes().root->offer(node);
   return node != nullptr ? std::to_string(node->id) : "";
+}
+
+// Any ioctl() names its handle.
+SharedHandle handle_of_folder(int fd) {
+  offer(nullptr);
+  ::ioctl(fd, _IO('q', 0));
+  return inodes().root->exchange_shown(static_cast<pid_t>(::syscall(SYS_gettid)), nullptr);
 }
 
 void store_in_cache(const Node& node, std::size_t offset, base::ByteView bytes) {

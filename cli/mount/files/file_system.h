@@ -2,8 +2,6 @@
 // the program: nodes are bound from there into the program's folders. Any thread.
 #pragma once
 
-#include <sys/ioctl.h>
-
 #include <cstddef>
 #include <string>
 
@@ -15,10 +13,6 @@ namespace cli::mount {
 // Only files on disk need fsync(). Without them the kernel answers it, which saves two requests in each commit.
 enum class Syncs : std::uint8_t { kNo, kYes };
 
-// The kernel keeps the flock() of a folder to itself. This ioctl(), plus the operation, takes the place of that call. It never waits.
-inline constexpr unsigned kFlockRequest = _IO('q', 0x80);
-inline constexpr int kFlockBits = 0xf;
-
 // What is missing, and the remedy. Empty: libfuse3 is loaded.
 std::string why_no_libfuse();
 
@@ -27,6 +21,8 @@ base::Status serve_files(int device, Syncs syncs);
 
 // The name by which the calling thread finds `node` in the root, once. Null withdraws the offer.
 std::string offer(const SharedNode& node);
+// For the thread that takes the offers. `fd`: an open folder of the file system.
+SharedHandle handle_of_folder(int fd);
 // Puts bytes into the kernel's cache, where a mapping shows them at once.
 void store_in_cache(const Node& node, std::size_t offset, base::ByteView bytes);
 void drop_cache(const Node& node);

@@ -40,7 +40,6 @@ std::optional<Libfuse> load_libfuse() {
   find(fuse.reply_write, "fuse_reply_write");
   find(fuse.reply_buf, "fuse_reply_buf");
   find(fuse.reply_lock, "fuse_reply_lock");
-  find(fuse.reply_ioctl, "fuse_reply_ioctl");
   return is_complete ? std::optional(fuse) : std::nullopt;
 }
 

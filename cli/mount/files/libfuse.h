@@ -28,7 +28,6 @@ struct Libfuse {
   decltype(&fuse_reply_write) reply_write;
   decltype(&fuse_reply_buf) reply_buf;
   decltype(&fuse_reply_lock) reply_lock;
-  decltype(&fuse_reply_ioctl) reply_ioctl;
 };
 
 // Null: the library is not installed.

@@ -10,6 +10,7 @@ std::string why_no_libfuse() {
 base::Status serve_files(int, Syncs) { return base::make_error(base::Code::kRefused, why_no_libfuse()); }
 
 std::string offer(const SharedNode&) { return {}; }
+SharedHandle handle_of_folder(int) { return nullptr; }
 void store_in_cache(const Node&, std::size_t, base::ByteView) {}
 void drop_cache(const Node&) {}
 

@@ -10,6 +10,35 @@
 #include "vfs/mapped/placeholder.h"
 
 namespace cli::mount {
+namespace {
+
+class EmptyFile final : public Node {
+ public:
+  explicit EmptyFile(const struct stat& info) : info_(info) { info_.st_size = info_.st_blocks = 0; }
+
+  int stat(const Requester&, struct stat& info) override { return info = info_, 0; }
+  int open(const Requester&, int flags, SharedHandle& handle) override {
+    return (flags & O_ACCMODE) != O_RDONLY ? EACCES : (handle = std::make_shared<Reader>(), 0);
+  }
+
+ private:
+  struct Reader final : Handle {
+    int read(std::int64_t, base::Bytes& out) override { return out.clear(), 0; }
+  };
+
+  struct stat info_;
+};
+
+}  // namespace
+
+SharedNode stand_in_for_wal(const MountedDatabase& database, const std::string& path) {
+  struct stat info {};
+  if (::lstat((path + "-wal").c_str(), &info) != 0 || !S_ISREG(info.st_mode) || info.st_size == 0 ||
+      !is_unwritable(path.substr(0, path.rfind('/') + 1)))
+    return nullptr;
+  database.tell("the -wal beside it is no part of the replicated database; the program sees an empty file there");
+  return std::make_shared<EmptyFile>(info);
+}
 
 Place::Place(std::string path)
     : path_(std::move(path)), locks_([this](int flags) {

@@ -16,6 +16,9 @@ namespace cli::mount {
 inline constexpr std::array<const char*, 4> kSuffixes = {"", "-wal", "-shm", "-journal"};  // by File
 using NodesOfFiles = std::array<SharedNode, kSuffixes.size()>;
 
+// For the -wal of the database at `path`, if that has content and cannot be moved aside: an empty file to show instead. Otherwise null.
+SharedNode stand_in_for_wal(const MountedDatabase& database, const std::string& path);
+
 class Place {
  public:
   // The names lead to the connection's files until this ends. It must not outlive its Place.

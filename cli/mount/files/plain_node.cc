@@ -27,11 +27,20 @@ int error_of(long rc) { return rc < 0 ? errno : 0; }
 
 class FolderHandle final : public Handle {
  public:
-  FolderHandle(Descriptor folder, std::function<bool(const char*)> hides)
-      : folder_(std::move(folder)), hides_(std::move(hides)) {}
+  FolderHandle(std::shared_ptr<FileLocks> locks, Descriptor folder, std::function<bool(const char*)> hides)
+      : locks_(std::move(locks)), folder_(std::move(folder)), hides_(std::move(hides)) {}
+  FolderHandle(const FolderHandle&) = delete;
+  FolderHandle& operator=(const FolderHandle&) = delete;
+
+  ~FolderHandle() override { locks_->release(*this); }
+
+  // Only the Interceptor calls this. With LOCK_NB it has the kernel's own lock on the folder of the mount.
+  int flock(const Requester& requester, int operation) override {
+    return (operation & LOCK_NB) != 0 ? locks_->flock_past_closed(*this, operation)
+                                      : locks_->flock(requester, *this, operation);
+  }
 
   int sync() override { return error_of(::fsync(folder_.get())); }
-  int flock(const Requester&, int operation) override { return error_of(::flock(folder_.get(), operation | LOCK_NB)); }
 
   // The kernel lists a folder with one request at a time.
   int list(std::int64_t offset, const AddEntry& add) override {
@@ -52,6 +61,7 @@ class FolderHandle final : public Handle {
   }
 
  private:
+  const std::shared_ptr<FileLocks> locks_;
   const Descriptor folder_;
   const std::function<bool(const char*)> hides_;
 };
@@ -220,8 +230,9 @@ int PlainNode::adopt(Descriptor opened, SharedHandle& handle) {
   return make_handle([&opened](Descriptor& out) { return out = std::move(opened), 0; }, handle);
 }
 
-SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides) {
-  return std::make_shared<FolderHandle>(std::move(folder), std::move(hides));
+SharedHandle PlainNode::list_folder(Descriptor folder, std::function<bool(const char*)> hides) {
+  return std::make_shared<FolderHandle>(std::shared_ptr<FileLocks>(shared_from_this(), &locks_), std::move(folder),
+                                        std::move(hides));
 }
 
 }  // namespace cli::mount

@@ -37,6 +37,10 @@ class PlainNode : public Node {
   // Its present path on disk.
   [[nodiscard]] std::string path() const;
 
+ protected:
+  // `folder`: this node, open for reading. `hides`: which names a listing leaves out.
+  SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides);
+
  private:
   class FileHandle;
 
@@ -52,8 +56,5 @@ class PlainNode : public Node {
   int users_ GUARDED_BY(mutex_) = 0;
   Descriptor index_lock_ GUARDED_BY(mutex_);  // of a -shm that is in use
 };
-
-// `folder`: open for reading. `hides`: which names a listing leaves out.
-SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides);
 
 }  // namespace cli::mount

@@ -1,6 +1,9 @@
 """Patterns on the mount, which serves their whole folder: its databases are replicated, and its other files stay those on disk."""
+import contextlib
 import fcntl
 import os
+import statistics
+import subprocess
 
 from harness import prepared, scenes, wait_until
 from mount.mounted import MOUNT, forbidding, machines, start_python
@@ -97,6 +100,9 @@ def lock_on_a_folder_excludes_all(workspace):
         outside = os.open(machine.path("data"), os.O_RDONLY)
         fcntl.flock(outside, fcntl.LOCK_SH)
         assert ask(program, "flock(fd, LOCK_EX | LOCK_NB)") == busy
+        # A signal restarts the call, which must not wait anew each time.
+        assert ask(program, "signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(0, 0.02, 0.02); flock(fd, LOCK_EX | LOCK_NB)") == busy
+        assert ask(program, "signal.setitimer(0, 0) and None") == "ok"
         assert ask(program, "os.system('flock -w 0.2 data true') >> 8, os.system('flock -s data flock data/sub true')") == "(1, 0)"
         # The lock belongs to the open file, and not to the process that has asked for it.
         assert ask(program, "import subprocess; waiter = subprocess.Popen(['flock', str(fd)], pass_fds=[fd])") == "ok"
@@ -112,6 +118,40 @@ def lock_on_a_folder_excludes_all(workspace):
         assert ask(program, "flock(os.open('.', os.O_RDONLY), LOCK_EX); flock(os.open('data', os.O_RDONLY), LOCK_EX)") == "ok"
         machine.call("flock", "-n", ".", "true", code=1)
         assert finish(program) == 0 and is_free("data") and "flock" not in machine.log()
+
+
+TAKES_TURNS = """
+import fcntl, os, sys, time
+fd, lock = os.open(sys.argv[1], os.O_RDONLY if os.path.isdir(sys.argv[1]) else os.O_RDWR), getattr(fcntl, sys.argv[2])
+while not os.path.exists("done"):
+    lock(fd, fcntl.LOCK_EX)
+    open("turns", "ab", 0).write(b".")
+    print(flush=True)
+    time.sleep(0.02)  # tidy: allow(sleep) it holds the lock
+    lock(fd, fcntl.LOCK_UN)
+    time.sleep(0.001)  # tidy: allow(sleep) the other process takes the lock
+"""
+
+
+def waiter_gets_its_turn_among_others(workspace):
+    """One of two processes outside has the lock at all times. With the kernel's queue, they have two turns for each of the program."""
+    with machines(workspace, 1) as (_, (machine,)):
+        program = start_python(machine, db="data/*.db")
+        assert ask(program, "import fcntl; open('data/file', 'w').close()") == "ok"
+        for name, flags, lock in ("data", os.O_RDONLY, "flock"), ("data/file", os.O_RDWR, "flock"), ("data/file", os.O_RDWR, "lockf"):
+            with contextlib.ExitStack() as stack:
+                for _ in range(2):
+                    other = stack.enter_context(subprocess.Popen([PYTHON, "-c", TAKES_TURNS, name, lock], cwd=machine.folder, stdout=subprocess.PIPE))
+                    stack.callback(machine.write, "done", "")
+                    assert other.stdout.readline()
+                assert ask(program, f"fd = os.open('{name}', {flags})") == "ok"
+                wait = f"before = os.path.getsize('turns'); fcntl.{lock}(fd, fcntl.LOCK_EX); passed = os.path.getsize('turns') - before"
+                passed = []
+                for _ in range(15):
+                    assert ask(program, f"{wait}; fcntl.{lock}(fd, fcntl.LOCK_UN)") == "ok"
+                    passed.append(int(ask(program, "passed")))
+                assert statistics.median(passed) < 10, (name, lock, passed)
+            os.remove(machine.path("done"))
 
 
 def lock_that_cannot_be_passed_on_is_reported(workspace):
@@ -159,5 +199,5 @@ def files_have_the_rights_of_their_user(workspace):
 SCENES = scenes(*prepared(need_mount, other_files_stay_local),
                 slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
                               nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user, lock_on_a_folder_excludes_all,
-                              lock_that_cannot_be_passed_on_is_reported),
+                              lock_that_cannot_be_passed_on_is_reported, waiter_gets_its_turn_among_others),
                 memory=True)

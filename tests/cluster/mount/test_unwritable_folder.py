@@ -133,6 +133,38 @@ def folder_is_served_without_seccomp(workspace):
         assert finish(program) == 0 and "serves that whole folder" in machine.log() and "excludes no process outside" in machine.log()
 
 
+def foreign_wal_is_hidden(workspace):
+    """It has come with a restore, and cannot be renamed. A copy of the folder must not get it either."""
+    script = "sqlite3 data/app.db 'UPDATE t SET x = x + 1 RETURNING x'; cat data/app.db-wal"
+    with with_folder(workspace) as machine:
+        machine.write("data/app.db-wal", "of a restore")
+        for at, prefix in enumerate((OTHER_USER, READ_ONLY, f"{READ_ONLY} {shlex.join(forbidding('seccomp', 'error'))}")):
+            done = machine.call("unshare", "-m", "sh", "-ec", f'{prefix} {LAUNCHER} -- sh -ec "{script}"')
+            assert done.stdout == f"{8 + at}\n" and "the -wal beside it is no part" in done.stderr, done
+        assert machine.text("data/app.db-wal") == "of a restore"
+
+
+def folder_stops_being_writable(workspace):
+    """For the launcher, that is an error with a remedy. A read-only mount of the program's own changes nothing."""
+    with with_folder(workspace) as machine:
+        os.chown(machine.path("data"), NOBODY, NOBODY)
+        program = start(machine, OTHER_USER)
+        assert ask(program, "os.access('data', os.W_OK)") == "True"
+        os.chown(machine.path("data"), 0, 0)
+        assert ask(program, "one(connect('data/app.db'), 'SELECT x FROM t')").startswith("SQLITE_IOERR")
+        assert finish(program) == 0 and "or restart the launcher" in machine.log()
+        script = "mount --rbind data data; mount -o remount,bind,ro data; sqlite3 data/app.db 'UPDATE t SET x = 8 RETURNING x'"
+        assert machine.call(*LAUNCHER.split(), "--", "sh", "-ec", script).stdout == "8\n"
+
+
+def other_opens_are_not_interrupted(workspace):
+    """Perl repeats no call after EINTR."""
+    perl = ("use Fcntl; $SIG{USR1} = sub {}; $child = fork or do { kill USR1, getppid and select undef, undef, undef, 0.0002 while 1 }; "
+            "sysopen(F, 'data/sub/other', O_RDWR | O_CREAT) or die $! for 1 .. 20000; kill KILL, $child; wait")
+    with with_folder(workspace) as machine:
+        machine.call("unshare", "-m", "sh", "-ec", f'{OTHER_USER} {LAUNCHER} -- "$@"', "sh", "perl", "-e", perl)
+
+
 def plain_file_is_not_imported(workspace):
     with with_folder(workspace) as machine:
         machine.call("sh", "-ec", "mkdir -m 755 plain; sqlite3 plain/b.db 'CREATE TABLE t(x)'; chmod 644 plain/b.db")
@@ -154,4 +186,5 @@ def volume_below_a_read_only_folder(workspace):
 
 
 SCENES = scenes(slow=prepared(need_mount, other_files_are_shared, folder_is_that_on_disk, connections_get_their_own_wal, program_changes_its_user,
-                              folder_is_served_without_seccomp, plain_file_is_not_imported, volume_below_a_read_only_folder), memory=True)
+                              folder_is_served_without_seccomp, foreign_wal_is_hidden, folder_stops_being_writable, other_opens_are_not_interrupted,
+                              plain_file_is_not_imported, volume_below_a_read_only_folder), memory=True)

@@ -247,6 +247,8 @@ def wrong_configuration(workspace):
     wrong(["expected a string"], source="data_dir = true\n")
     missing = subprocess.run([BIN, "check-config", "-c", "/nowhere.toml"], capture_output=True, text=True, env=host_environment(), check=False)
     assert missing.returncode == 3 and "/nowhere.toml" in missing.stderr and "No such file" in missing.stderr, missing
+    text = subprocess.run([BIN, "check-config"], capture_output=True, text=True, env=dict(host_environment(), HQL_CONFIG="{}"), check=False)
+    assert text.returncode == 3 and "give JSON text with -c" in text.stderr, text
     good = write_config(workspace, "good.toml", data_dir=workspace.path + "/data")
     serve_fails(good, 3, "HQL_CONFIG", "environment: HQL_HEARTBEAT_MS", HQL_HEARTBEAT_MS="often")
 
