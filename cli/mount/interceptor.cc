@@ -55,11 +55,14 @@ void Interceptor::serve() {
 }
 
 void Interceptor::answer_flock(const Call& call) {
-  const Descriptor file =
-      open_in_proc(call.thread, "fd/" + std::to_string(static_cast<int>(call.subject)), O_PATH | O_DIRECTORY);
-  if (file.get() >= 0 ? device_of(path_of(file)) != mounts_.files_device() : errno != EACCES)
-    return filter_.pass_on(call);
-  if (file.get() < 0) return give_up_flock(call);
+  const std::string name = "fd/" + std::to_string(static_cast<int>(call.subject));
+  const Descriptor file = open_in_proc(call.thread, name, O_PATH | O_DIRECTORY);
+  const int error = file.get() < 0 ? errno : 0;
+  if (error == EACCES) return give_up_flock(call);
+  // This process may have no descriptor left.
+  const std::string path = error == 0 ? path_of(file) : "/proc/" + std::to_string(call.thread) + "/" + name;
+  if (error == ENOTDIR || device_of(path) != mounts_.files_device()) return filter_.pass_on(call);
+  if (error != 0) return filter_.answer(call, ENOLCK);
   SharedHandle handle = try_flock(call);
   if (handle == nullptr) return;
   const auto idle = std::find_if(waiters_.begin(), waiters_.end(), [](const Waiter& each) { return !each.is_busy; });
@@ -80,6 +83,7 @@ SharedHandle Interceptor::try_flock(const Call& call) {
   mounts_.run([&] {
     if (can_copy_descriptors_)
       folder = CallFilter::copy_descriptor(process_of(call.thread), static_cast<int>(call.subject));
+    if (!filter_.is_waiting(call)) folder = Descriptor();  // the number may name another file by now
     error = folder.get() < 0 || ::flock(folder.get(), call.flags | LOCK_NB) == 0 ? 0 : errno;
     if (folder.get() >= 0 && (error == 0 || error == EAGAIN)) handle = handle_of_folder(folder.get());
   });

@@ -183,12 +183,11 @@ int MountNamespace::act_for(pid_t thread, const Folder& folder, const Act& act) 
   return run_on(*lane_, [&] {
     const ino_t other = thread > 0 ? namespace_of(std::to_string(thread)) : 0;
     if (other == 0 || other == own_namespace_ || process_of(thread) == 0) {
-      const Descriptor top(
-          ::open(folder.path.c_str(), O_PATH | O_CLOEXEC));  // the program may have bound the folder over itself
+      // The program may have bound the folder over itself.
+      const Descriptor top(::open(folder.path.c_str(), O_PATH | O_CLOEXEC));
       std::error_code gone;
-      return act(
-          own_point(),
-          name_of(std::filesystem::equivalent(name_of(top.get()), name_of(folder.fd), gone) ? top.get() : folder.fd));
+      const bool is_same = std::filesystem::equivalent(name_of(top.get()), name_of(folder.fd), gone);
+      return act(own_point(), name_of(is_same ? top.get() : folder.fd));
     }
     return run_on(*base::ThreadLane::start("hql-visit"), [&] {
       const Descriptor mounts(::open(("/proc/" + std::to_string(thread) + "/ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));

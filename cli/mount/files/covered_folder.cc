@@ -66,7 +66,8 @@ class CoveredFolders::FolderNode final : public PlainNode {
     if (error != 0 && error != ENOENT) return error;
     const std::string place = place_of(name);
     if (node = all_.side_file_at(place); node != nullptr) return 0;
-    if (const std::string owner(base::without_suffix(place, {"-wal"})); error == 0 && owner != place)
+    if (const std::string owner(base::without_suffix(place, {"-wal"}));
+        error == 0 && owner != place && is_unwritable(path()))
       if (std::shared_ptr<DatabaseFile> database; kind_of(owner, database) == Kind::kDatabase)
         if (node = stand_in_for_wal(database->database, owner); node != nullptr) return 0;
     if (error == 0 && (S_ISFIFO(info.st_mode) || S_ISSOCK(info.st_mode))) warn_of_special_file(place);

@@ -144,8 +144,7 @@ int DatabaseHandle::lock_for_sqlite(File file, const Requester& requester, const
       connection_.has_asked_for_journal())
     base::tell_once(
         "hiqlite: the program has asked for a rollback journal, but the mount uses WAL mode. A transaction that also "
-        "writes an "
-        "attached database commits each by itself");
+        "writes an attached database commits each by itself");
   if (begins_write || file == File::kDatabase) file_->forget_stat(requester.thread);
   if (file == File::kDatabase && lock.start == FileLock::kSharedRange) place_->move_wal_aside(file_->database);
   const int error = checked(connection_.lock(file, lock), requester.thread);

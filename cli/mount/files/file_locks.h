@@ -24,7 +24,7 @@ class FileLocks {
   int lock(const Requester& requester, const Handle& handle, const FileLock& lock, Waits waits);
   int test(FileLock& lock);
   int flock(const Requester& requester, const Handle& handle, int operation);
-  // It does not wait. The caller knows that no open handle is in the way, so one that is has only not been released yet.
+  // It does not wait. The caller knows that no open handle is in the way, so this ends the locks of closed handles.
   int flock_past_closed(const Handle& handle, int operation);
   // Ends the fcntl() locks of `owner`; with kOfHandle only if it has used this handle for one.
   enum class Scope : std::uint8_t { kOfHandle, kOfFile };

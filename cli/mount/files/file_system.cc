@@ -43,7 +43,7 @@ class Root final : public Node {
     taker_ = static_cast<pid_t>(::syscall(SYS_gettid));
   }
 
-  // Keeps `handle` if the taker asks, and returns the one before.
+  // For the thread that takes the offers: keeps `handle`, and returns the handle before.
   SharedHandle exchange_shown(pid_t thread, SharedHandle handle) {
     const base::MutexLock lock(mutex_);
     return thread == taker_ ? std::exchange(shown_, std::move(handle)) : nullptr;
