@@ -149,6 +149,11 @@ base::Status MountNamespace::start(const std::function<void()>& prepare) {
   lane_ = base::ThreadLane::start("hql-bind");
   prepare();
   return run_on(*lane_, [this]() -> base::Status {
+#ifdef __SANITIZE_THREAD__
+    // The sanitizer knows one table of descriptors. So these numbers stay taken for the other threads, and become free for this thread.
+    std::array<Descriptor, 32> own_numbers;
+    for (Descriptor& each : own_numbers) each = Descriptor(::open("/", O_PATH | O_CLOEXEC));
+#endif
     if (::unshare(CLONE_FILES) != 0) return no_right("unshare");
     // It keeps the number, so that no descriptor of this thread seems to be the device.
     ::dup3(::open(point_.c_str(), O_PATH | O_CLOEXEC), device_.get(), O_CLOEXEC);

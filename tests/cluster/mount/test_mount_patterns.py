@@ -103,7 +103,7 @@ def lock_on_a_folder_excludes_all(workspace):
         # A signal restarts the call, which must not wait anew each time.
         assert ask(program, "signal.signal(signal.SIGALRM, lambda *_: None); signal.setitimer(0, 0.02, 0.02); flock(fd, LOCK_EX | LOCK_NB)") == busy
         assert ask(program, "signal.setitimer(0, 0) and None") == "ok"
-        assert ask(program, "os.system('flock -w 0.2 data true') >> 8, os.system('flock -s data flock data/sub true')") == "(1, 0)"
+        assert ask(program, "os.system('env -u LD_PRELOAD flock -w 0.2 data true') >> 8, os.system('flock -s data flock data/sub true')") == "(1, 0)"
         # The lock belongs to the open file, and not to the process that has asked for it.
         assert ask(program, "import subprocess; waiter = subprocess.Popen(['flock', str(fd)], pass_fds=[fd])") == "ok"
         os.close(outside)
@@ -196,8 +196,9 @@ def files_have_the_rights_of_their_user(workspace):
             assert run(script, code=None).stdout == "", script
 
 
+LOCKS = prepared(need_mount, lock_on_a_folder_excludes_all, waiter_gets_its_turn_among_others)
 SCENES = scenes(*prepared(need_mount, other_files_stay_local),
                 slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
-                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user, lock_on_a_folder_excludes_all,
-                              lock_that_cannot_be_passed_on_is_reported, waiter_gets_its_turn_among_others),
-                memory=True)
+                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user,
+                              lock_that_cannot_be_passed_on_is_reported) + LOCKS,
+                memory=True, threads=LOCKS)
