@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <fstream>
+#include <map>
 #include <sstream>
 #include <string_view>
 
@@ -36,22 +37,28 @@ std::string read_memory(pid_t thread, std::uint64_t address, std::size_t length)
   return bytes;
 }
 
+// The smallest mappings come first, because a large one is often only reserved.
 bool asks_for_exclusive_mode(pid_t thread) {
+  std::multimap<std::uint64_t, std::uint64_t> starts;  // by length
   std::ifstream maps("/proc/" + std::to_string(thread) + "/maps");
-  std::uint64_t searched = 0;
-  for (std::string line; searched < kSearchedMax && std::getline(maps, line);) {
+  for (std::string line; std::getline(maps, line);) {
     std::uint64_t begin = 0;
     std::uint64_t end = 0;
     char dash = 0;
     std::string rights;
     std::istringstream(line) >> std::hex >> begin >> dash >> end >> rights;
-    if (rights != "rw-p" && (rights != "r--p" || line.find(".so") != std::string::npos)) continue;
-    for (; begin < end && searched < kSearchedMax; begin += kSearchPart, searched += kSearchPart) {
-      std::string text = read_memory(thread, begin, std::min<std::uint64_t>(end - begin, kSearchPart + kPragmaMax));
+    if (rights == "rw-p" || (rights == "r--p" && line.find(".so") == std::string::npos))
+      starts.emplace(end - begin, begin);
+  }
+  std::uint64_t searched = 0;
+  for (const auto& [length, begin] : starts)
+    for (std::uint64_t at = 0; at < length && searched < kSearchedMax; at += kSearchPart) {
+      const auto size = static_cast<std::size_t>(std::min<std::uint64_t>(length - at, kSearchPart + kPragmaMax));
+      std::string text = read_memory(thread, begin + at, size);
+      searched += size;
       for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
       if (has_exclusive_pragma(text)) return true;
     }
-  }
   return false;
 }
 
