@@ -205,7 +205,9 @@ void DatabaseHandle::tick() {
   if (is_older(connection_.needs_wal_since(), kTurnMax) && !is_stopped(locker_)) connection_.end_need_of_wal();
   if (is_older(connection_.keeps_lock_since(), kLockAfterCommitMax) && !is_stopped(locker_))
     file_->all.on_trouble(Trouble::kKeptLock, file_->database, locker_);
-  if (!has_judged_empty_read_ && is_older(connection_.reads_empty_since(), kLockAfterCommitMax) && !is_stopped(locker_))
+  // The text of the pragma may be meant for another database.
+  if (file_->all.settings.lost_write == "strict" && !has_judged_empty_read_ &&
+      is_older(connection_.reads_empty_since(), kLockAfterCommitMax) && !is_stopped(locker_))
     if (const auto exists = file_->database.exists(base::now()); exists && *exists) {
       has_judged_empty_read_ = true;
       if (asks_for_exclusive_mode(locker_)) file_->all.on_trouble(Trouble::kKeptLock, file_->database, locker_);

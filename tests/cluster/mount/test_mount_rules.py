@@ -91,16 +91,18 @@ def no_reader_stays_stale(workspace):
 
 
 def reader_of_a_new_database_does_not_stay_stale(workspace):
-    """Both have locked the empty file. The innocent reader is in a long transaction. It begins first, so its launcher has looked as often."""
+    """All have locked the empty file. The two innocent readers are in long transactions. They begin first, so their launchers look as often."""
     tables = "one(db, 'SELECT count(*) FROM sqlite_master')"
     with machines(workspace, 1) as (_, (machine,)):
-        innocent, reader = start_python(machine), start_python(machine)
-        for program, first in (innocent, "BEGIN"), (reader, "PRAGMA locking_mode = EXCLUSIVE"):
+        other, innocent, reader = start_python(machine), *(start_python(machine, "--lost-write", "strict") for _ in range(2))
+        assert ask(other, "cache = connect(':memory:'); cache.execute('PRAGMA locking_mode = EXCLUSIVE')") == "ok"
+        for program, first in (other, "BEGIN"), (innocent, "BEGIN"), (reader, "PRAGMA locking_mode = EXCLUSIVE"):
             assert ask(program, f"db = connect(); db.executescript('{first}')") == "ok" and ask(program, tables) == "0"
         machine.run("sqlite3", "app.db", "CREATE TABLE t(x)", options=["--mount"])
         assert reader.wait(PATIENCE) == LOST_WRITE_STATUS and "app.db: the program keeps its lock" in machine.log()
         machine.wait_for_log("has kept its read lock")
-        assert ask(innocent, "db.execute('COMMIT')") == "ok" and ask(innocent, tables) == "1" and finish(innocent) == 0
+        for program in other, innocent:
+            assert ask(program, "db.execute('COMMIT')") == "ok" and ask(program, tables) == "1" and finish(program) == 0
 
 
 def rollback_journal_beside_another_database_is_reported(workspace):
