@@ -10,7 +10,7 @@ add_executable(hiqlite
     mount/mount_namespace.cc mount/mount_process.cc mount/mounting.cc mount/replayer.cc mount/shared_index.cc mount/use_watch.cc mount/wal_mode.cc
     mount/call_filter.cc mount/interceptor.cc mount/program_memory.cc
     mount/files/bound_file.cc mount/files/covered_folder.cc mount/files/database_file.cc mount/files/database_handle.cc mount/files/file_locks.cc
-    mount/files/member_node.cc mount/files/place.cc mount/files/plain_node.cc mount/files/requester.cc mount/files/virtual_place.cc
+    mount/files/member_node.cc mount/files/open_folders.cc mount/files/place.cc mount/files/plain_node.cc mount/files/requester.cc mount/files/virtual_place.cc
     ready/ready_check.cc
     proxy/proxy.cc proxy/proxy_client.cc proxy/proxy_nodes.cc proxy/proxy_stream.cc
     run/adoption.cc run/child.cc run/cluster_lock.cc run/leave_command.cc run/mapped_path.cc run/node_keeper.cc run/path_guard.cc run/preloading.cc

@@ -377,8 +377,9 @@ std::string MountUses::objection_to_folder(const std::string& folder) const {
   if (const auto locked = std::find_if(locked_folders_.begin(), locked_folders_.end(), is_served);
       locked != locked_folders_.end() &&
       !(mount::CallFilter::is_possible() && mount::CallFilter::can_copy_descriptors()))
-    return "takes a lock that would exclude no other launcher, on the folder " + *locked +
-           "; that needs Linux 5.14, and the system calls seccomp and pidfd_getfd";
+    return "locks the folder " + *locked +
+           ", which could stay locked for other processes until it is closed; to avoid that, the launcher needs Linux "
+           "5.14, and the system calls seccomp and pidfd_getfd";
   return skips_folder_ ? kSkips : "";
 }
 

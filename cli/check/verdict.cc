@@ -99,8 +99,7 @@ Objection objection_to_mount(const Observation& seen, const std::vector<MappedPa
     const std::string why = mapped.is_pattern() ? seen.mount_uses.objection_to_folder(mapped.place()) : "";
     if (!why.empty()) return {"the mount serves the whole folder of " + mapped.given + ", and the program " + why};
     if (!mapped.is_pattern()) databases.insert(mapped.place());
-    if (!mapped.is_pattern() && is_unwritable(mapped.folder()) &&
-        vfs::look_at(mapped.place()) != vfs::AtPath::kPlaceholder)
+    if (!mapped.is_pattern() && is_unwritable(mapped.folder()) && !mapped.has_placeholder())
       return {"the folder of " + mapped.given + " is not writable, so it cannot get a placeholder; make it writable"};
   }
   for (const std::string& path : seen.mount_uses.copies())

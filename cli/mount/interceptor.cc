@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/os/posix_env.h"
 #include "cli/mount/files/file_system.h"
+#include "cli/mount/program_memory.h"
 #include "vfs/lock/busy_wait.h"
 
 namespace cli::mount {
@@ -19,10 +20,6 @@ namespace {
 namespace fs = std::filesystem;
 
 constexpr base::Micros kOwnLockLook = 10 * base::kMillisecond;
-
-constexpr char kCannotPassOn[] =
-    "hiqlite: the program takes a flock that the launcher cannot pass on. On a folder of the mount, that lock excludes "
-    "no process outside this launcher; give the launcher CAP_SYS_PTRACE, and allow the system call pidfd_getfd";
 
 // The thread may have called chroot(), or know the folder by another name.
 bool names_folder(pid_t thread, const fs::path& path, const fs::path& folder) {
@@ -33,14 +30,15 @@ bool names_folder(pid_t thread, const fs::path& path, const fs::path& folder) {
 
 }  // namespace
 
-bool Interceptor::install(CallFilter::Kinds kinds) {
+void Interceptor::install(CallFilter::Kinds kinds) {
   can_copy_descriptors_ = kinds.flock && CallFilter::can_copy_descriptors();
-  return is_installed_ = CallFilter::is_possible() && filter_.install(kinds);
+  is_installed_ = CallFilter::is_possible() && filter_.install(kinds);
 }
 
 std::shared_ptr<Place> Interceptor::place_at(const std::string& path, const std::shared_ptr<DatabaseFile>& file) {
-  return places_.try_emplace(path, std::make_shared<VirtualPlace>(path, file, VirtualPlace::Journal::kNo))
-      .first->second;
+  std::shared_ptr<VirtualPlace>& place = places_[path];
+  if (place == nullptr) place = std::make_shared<VirtualPlace>(path, file, VirtualPlace::Journal::kNo);
+  return place;
 }
 
 void Interceptor::start() {
@@ -58,31 +56,36 @@ void Interceptor::answer_flock(const Call& call) {
   const std::string name = "fd/" + std::to_string(static_cast<int>(call.subject));
   const Descriptor file = open_in_proc(call.thread, name, O_PATH | O_DIRECTORY);
   const int error = file.get() < 0 ? errno : 0;
-  if (error == EACCES) return give_up_flock(call);
+  if (error == ENOTDIR) return filter_.pass_on(call);
+  if (error == EACCES) {
+    const base::MutexLock lock(flock_mutex_);
+    return lock_for_all(call, std::nullopt);
+  }
   // This process may have no descriptor left.
   const std::string path = error == 0 ? path_of(file) : "/proc/" + std::to_string(call.thread) + "/" + name;
-  if (error == ENOTDIR || device_of(path) != mounts_.files_device()) return filter_.pass_on(call);
+  const std::optional<ino_t> number = mounts_.number_at(path);
+  if (!number) return filter_.pass_on(call);
   if (error != 0) return filter_.answer(call, ENOLCK);
-  SharedHandle handle = try_flock(call);
+  SharedHandle handle = try_flock(call, *number);
   if (handle == nullptr) return;
   const auto idle = std::find_if(waiters_.begin(), waiters_.end(), [](const Waiter& each) { return !each.is_busy; });
   Waiter& waiter = idle != waiters_.end() ? *idle : waiters_.emplace_back();
   waiter.is_busy = true;
-  waiter.lane->post([this, call, &waiter, handle = std::move(handle)]() mutable {
-    wait_for_flock(call, std::move(handle));
+  waiter.lane->post([this, call, number = *number, &waiter, handle = std::move(handle)]() mutable {
+    wait_for_flock(call, number, std::move(handle));
     waiter.is_busy = false;
   });
 }
 
 // The program's open file gets the kernel's own lock too. That one ends within close(), while the mount hears of the close later.
-SharedHandle Interceptor::try_flock(const Call& call) {
+SharedHandle Interceptor::try_flock(const Call& call, ino_t number) {
   const base::MutexLock lock(flock_mutex_);
+  if (!can_copy_descriptors_ || folders_.is_locked(number)) return lock_for_all(call, number), nullptr;
   Descriptor folder;  // of MountNamespace::run()
   SharedHandle handle;
   int error = 0;
   mounts_.run([&] {
-    if (can_copy_descriptors_)
-      folder = CallFilter::copy_descriptor(process_of(call.thread), static_cast<int>(call.subject));
+    folder = CallFilter::copy_descriptor(process_of(call.thread), static_cast<int>(call.subject));
     if (!filter_.is_waiting(call)) folder = Descriptor();  // the number may name another file by now
     error = folder.get() < 0 || ::flock(folder.get(), call.flags | LOCK_NB) == 0 ? 0 : errno;
     if (folder.get() >= 0 && (error == 0 || error == EAGAIN)) handle = handle_of_folder(folder.get());
@@ -93,21 +96,36 @@ SharedHandle Interceptor::try_flock(const Call& call) {
     const Descriptor closed = std::move(folder);
     if (handle != nullptr && error != 0) ::flock(closed.get(), LOCK_UN);
   });
-  if (handle == nullptr && (error == 0 || error == EAGAIN)) return give_up_flock(call), nullptr;
+  if (handle == nullptr && (error == 0 || error == EAGAIN)) return lock_for_all(call, number), nullptr;
   if (error == EAGAIN && (call.flags & LOCK_NB) == 0) return handle;
   return filter_.answer(call, error), nullptr;
 }
 
-void Interceptor::give_up_flock(const Call& call) {
-  if (filter_.is_waiting(call)) base::tell_once(kCannotPassOn);
+void Interceptor::lock_for_all(const Call& call, std::optional<ino_t> number) {
+  if (!filter_.is_waiting(call)) return;
+  if ((call.flags & LOCK_UN) != 0) {
+    if (number) folders_.unlock(*number);
+    return filter_.pass_on(call);
+  }
+  if (const int error = folders_.lock(number); error != 0) return filter_.answer(call, error);
+  if (folders_.is_locked(number))
+    base::tell_once(std::string("hiqlite: the launcher cannot inspect a flock of the program. So a folder of the mount "
+                                "may stay locked for other processes until the program has closed it; ") +
+                    kTraceAdvice);
   filter_.pass_on(call);
 }
 
-// A process that cannot be traced has only the kernel's own lock.
-void Interceptor::wait_for_flock(const Call& call, SharedHandle handle) {
-  const Requester requester{.is_interrupted = [&] { return !filter_.is_waiting(call); }};
-  while (handle != nullptr && !requester.is_interrupted() && handle->flock(requester, call.flags) != EINTR)
-    if (handle = try_flock(call); handle != nullptr) vfs::pause_for(kOwnLockLook);
+// The lock for all open files lasts as long as this one, so it ends the wait.
+void Interceptor::wait_for_flock(const Call& call, ino_t number, SharedHandle handle) {
+  const Requester requester{.is_interrupted = [&] { return !filter_.is_waiting(call) || folders_.is_locked(number); }};
+  while (handle != nullptr && filter_.is_waiting(call)) {
+    handle->flock(requester, call.flags);
+    if (const base::MutexLock lock(flock_mutex_); folders_.is_locked(number)) {
+      handle->flock({}, LOCK_UN | LOCK_NB);
+      return lock_for_all(call, number);
+    }
+    if (handle = try_flock(call, number); handle != nullptr) vfs::pause_for(kOwnLockLook);
+  }
 }
 
 // A node is missing for all processes but that of its connection.

@@ -11,6 +11,7 @@
 
 #include "base/lane.h"
 #include "cli/mount/call_filter.h"
+#include "cli/mount/files/open_folders.h"
 #include "cli/mount/files/virtual_place.h"
 #include "cli/mount/mount_namespace.h"
 
@@ -18,10 +19,11 @@ namespace cli::mount {
 
 class Interceptor {
  public:
-  explicit Interceptor(MountNamespace& mounts) : mounts_(mounts) {}
+  Interceptor(MountNamespace& mounts, OpenFolders& folders) : mounts_(mounts), folders_(folders) {}
 
-  // On the thread that starts the program, within MountNamespace::start(). False: the system allows no filter.
-  bool install(CallFilter::Kinds kinds);
+  // On the thread that starts the program, within MountNamespace::start(). The system may allow no filter.
+  void install(CallFilter::Kinds kinds);
+  [[nodiscard]] bool is_installed() const { return is_installed_; }
   // Before start(). `path`: of the placeholder, without links. Each path has one place.
   std::shared_ptr<Place> place_at(const std::string& path, const std::shared_ptr<DatabaseFile>& file);
   // On a thread without the filter. The calls wait until then.
@@ -42,13 +44,15 @@ class Interceptor {
   void serve();
   void answer_flock(const Call& call);
   // Null: the call has its answer. Otherwise the folder is locked, and the call waits for that handle.
-  SharedHandle try_flock(const Call& call);
-  void give_up_flock(const Call& call);
-  void wait_for_flock(const Call& call, SharedHandle handle);
+  SharedHandle try_flock(const Call& call, ino_t number);
+  // No number: it is not known which file the call locks.
+  void lock_for_all(const Call& call, std::optional<ino_t> number) REQUIRES(flock_mutex_);
+  void wait_for_flock(const Call& call, ino_t number, SharedHandle handle);
   void answer_open(const Call& call);
   SharedNode side_file_for(const Call& call, const std::optional<std::string>& path);
 
   MountNamespace& mounts_;
+  OpenFolders& folders_;
   CallFilter filter_;
   bool is_installed_ = false;
   bool can_copy_descriptors_ = false;

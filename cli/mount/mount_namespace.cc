@@ -29,7 +29,17 @@ constexpr char kRightAdvice[] =
 
 constexpr char kType[] = "fuse.hiqlite";
 
-std::string name_of(int fd) { return "/proc/thread-self/fd/" + std::to_string(fd); }
+// It asks no FUSE file system. Zeros: the path leads nowhere.
+struct statx cached_stat(const std::string& path) {
+  struct statx info {};
+  ::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &info);
+  return info;
+}
+
+dev_t device_of(const std::string& path) {
+  const struct statx info = cached_stat(path);
+  return makedev(info.stx_dev_major, info.stx_dev_minor);
+}
 
 // 0: it is not known.
 ino_t namespace_of(const std::string& thread) {
@@ -162,7 +172,7 @@ base::Status MountNamespace::start(const std::function<void()>& prepare) {
   });
 }
 
-std::string MountNamespace::own_point() const { return name_of(device_.get()); }
+std::string MountNamespace::own_point() const { return path_of(device_); }
 
 // The kernel refuses to rename a folder that is a mount point anywhere in the namespace. A mount on the folder's own path would make
 // renames into the folder fail.
@@ -191,8 +201,8 @@ int MountNamespace::act_for(pid_t thread, const Folder& folder, const Act& act) 
       // The program may have bound the folder over itself.
       const Descriptor top(::open(folder.path.c_str(), O_PATH | O_CLOEXEC));
       std::error_code gone;
-      const bool is_same = std::filesystem::equivalent(name_of(top.get()), name_of(folder.fd), gone);
-      return act(own_point(), name_of(is_same ? top.get() : folder.fd));
+      const bool is_same = std::filesystem::equivalent(path_of(top), path_of(folder.fd), gone);
+      return act(own_point(), path_of(is_same ? top.get() : folder.fd));
     }
     return run_on(*base::ThreadLane::start("hql-visit"), [&] {
       const Descriptor mounts(::open(("/proc/" + std::to_string(thread) + "/ns/mnt").c_str(), O_RDONLY | O_CLOEXEC));
@@ -209,8 +219,8 @@ int MountNamespace::bind(const Folder& folder, const std::vector<Binding>& bindi
       const Descriptor target(
           source.get() < 0 ? -1
                            : ::open((std::filesystem::path(parent) / name).c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
-      const bool is_bound = target.get() >= 0 &&
-                            ::mount(name_of(source.get()).c_str(), name_of(target.get()).c_str(), "", MS_BIND, "") == 0;
+      const bool is_bound =
+          target.get() >= 0 && ::mount(path_of(source).c_str(), path_of(target).c_str(), "", MS_BIND, "") == 0;
       const int error = is_bound ? 0 : errno;
       offer(nullptr);
       if (error != 0) return error;
@@ -238,7 +248,7 @@ int MountNamespace::uncover(const Folder& folder, const std::string& name) {
     const Descriptor target(::open((folder.path + "/" + name).c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
     const Descriptor source(::openat(folder.fd, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC));
     return target.get() >= 0 && source.get() >= 0 &&
-                   ::mount(name_of(source.get()).c_str(), name_of(target.get()).c_str(), "", MS_BIND | MS_REC, "") == 0
+                   ::mount(path_of(source).c_str(), path_of(target).c_str(), "", MS_BIND | MS_REC, "") == 0
                ? 0
                : errno;
   });
@@ -255,18 +265,17 @@ Descriptor MountNamespace::open(const SharedNode& node) const {
 }
 
 bool MountNamespace::covers(const std::string& path) {
-  return run_on(*lane_, [&] { return device_of(path) == files_device_; });
+  return run_on(*lane_, [&] { return number_at(path).has_value(); });
+}
+
+std::optional<ino_t> MountNamespace::number_at(const std::string& path) const {
+  const struct statx info = cached_stat(path);
+  return makedev(info.stx_dev_major, info.stx_dev_minor) == files_device_ ? std::optional(info.stx_ino) : std::nullopt;
 }
 
 // The lane shares it with the main thread.
 void MountNamespace::change_directory(const std::string& path) {
   run_on(*lane_, [&path] { return ::chdir(path.c_str()); });
-}
-
-dev_t device_of(const std::string& path) {
-  struct statx info {};
-  if (::statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_TYPE, &info) != 0) return 0;
-  return makedev(info.stx_dev_major, info.stx_dev_minor);
 }
 
 bool is_on_mount(const std::string& path) {

@@ -14,6 +14,7 @@
 #include <functional>
 #include <limits>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -41,7 +42,6 @@ class MountNamespace {
   base::Status enter(const std::string& point, const std::function<void()>& outside);
   [[nodiscard]] bool has_user_namespace() const { return has_user_namespace_; }
   [[nodiscard]] int device() const { return device_.get(); }
-  [[nodiscard]] dev_t files_device() const { return files_device_; }
   // After enter(), and before all that follows. When `prepare` runs, the thread of run() exists, and has not copied the descriptors yet.
   base::Status start(const std::function<void()>& prepare);
 
@@ -64,6 +64,8 @@ class MountNamespace {
   // Shows what is on disk at `name` in a covered folder, with the mounts below it. Returns 0 or an errno.
   int uncover(const Folder& folder, const std::string& name);
   bool covers(const std::string& path);
+  // Of the inode, without a request. Nothing: the calling thread finds no node of the mount there.
+  [[nodiscard]] std::optional<ino_t> number_at(const std::string& path) const;
   // On the thread that may touch the file system. It has copies of the descriptors that were open at start().
   void run(const std::function<void()>& work);
   // Within run().
@@ -88,8 +90,6 @@ class MountNamespace {
   int pin_count_ = 0;
 };
 
-// It asks no FUSE file system. 0: the path leads nowhere.
-dev_t device_of(const std::string& path);
 // The path, or the nearest folder above it, is served by a launcher's mount.
 bool is_on_mount(const std::string& path);
 // Such as those that systemd gives to a service. They end in a user namespace.

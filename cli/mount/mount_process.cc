@@ -50,9 +50,6 @@ base::Result<std::string> make_mount_point(const std::string& data_dir) {
                           "cannot create " + data_dir + kOwnFolder + ": " + std::strerror(errno));
 }
 
-// Then its database exists, and SQLite needs no -journal.
-bool has_placeholder(const MappedPath& mapped) { return vfs::look_at(mapped.place()) == vfs::AtPath::kPlaceholder; }
-
 class MountProcess {
  public:
   explicit MountProcess(MountSettings settings) : settings_(std::move(settings)), signals_(take_over_signals()) {}
@@ -104,15 +101,15 @@ class MountProcess {
     [[nodiscard]] std::string place() const { return mapped.place(); }
   };
 
-  // Only the programs that need the filter get it.
+  // Only the programs that need the filter get it. Without a placeholder, SQLite needs a -journal, which only a served folder can give.
   void intercept_calls() {
     CallFilter::Kinds kinds;
     for (const MappedPath& mapped : settings_.paths) {
       if (!mapped.is_pattern() && !is_unwritable(mapped.folder())) continue;
       kinds.open = kinds.open || !mapped.is_pattern();
-      kinds.flock = kinds.flock || mapped.is_pattern() || !has_placeholder(mapped);
+      kinds.flock = kinds.flock || mapped.is_pattern() || !mapped.has_placeholder();
     }
-    intercepts_ = (kinds.flock || kinds.open) && interceptor_.install(kinds);
+    if (kinds.flock || kinds.open) interceptor_.install(kinds);
   }
 
   // --- outside the program's mounts ---
@@ -122,7 +119,7 @@ class MountProcess {
     files_.emplace(settings_, [this](Trouble trouble, const MountedDatabase& database, pid_t thread) {
       settle(trouble, database, thread);
     });
-    folders_.emplace(*files_);
+    folders_.emplace(*files_, open_folders_);
     for (const MappedPath& mapped : settings_.paths)
       if (!mapped.is_pattern()) HQL_TRY(add(mapped));
     leave_outermost_covers();
@@ -135,10 +132,13 @@ class MountProcess {
     HQL_TRY(serve_files(mounts_.device(), has_folder ? Syncs::kYes : Syncs::kNo));
     watch_.emplace(settings_);
     for (const Cover& cover : covers_) HQL_TRY(mount(cover));
-    if (has_folder && !intercepts_)
-      say("a flock on a folder of the mount excludes no process outside this launcher. To pass such a lock on, the "
+    if (has_folder && !interceptor_.is_installed()) {
+      open_folders_.lock_at_each_open();
+      say("the launcher cannot see a flock on a folder of the mount. So such a folder is locked for other processes "
+          "while the program has it open. To avoid that, the "
           "launcher needs Linux 5.14, the system call seccomp, and no outer seccomp listener, such as another "
           "launcher");
+    }
     interceptor_.start();
     return {};
   }
@@ -157,7 +157,7 @@ class MountProcess {
     const std::string folder = mapped.folder();
     if (!is_unwritable(folder)) {
       covers_.push_back({mapped});
-    } else if (intercepts_ && has_placeholder(mapped)) {
+    } else if (interceptor_.is_installed() && mapped.has_placeholder()) {
       covers_.push_back({mapped, false, interceptor_.place_at(place, files_->get(mapped))});
     } else {
       say(folder +
@@ -224,7 +224,8 @@ class MountProcess {
     const std::string& given = database.mapped().given;
     if (trouble == Trouble::kKeptLock) {
       say(given +
-          ": the program keeps its lock after a commit, and would see no other, so its process is killed; use "
+          ": the program keeps its lock after the creation of the database, and would see no later commit, so its "
+          "process is killed; use "
           "locking_mode=NORMAL");
     } else if (trouble == Trouble::kFullDisk) {
       const bool goes_on = settings_.lost_write != "strict";
@@ -287,8 +288,8 @@ class MountProcess {
   const Descriptor signals_;
   const pid_t parent_ = ::getppid();
   MountNamespace mounts_;
-  Interceptor interceptor_{mounts_};
-  bool intercepts_ = false;
+  OpenFolders open_folders_{mounts_};
+  Interceptor interceptor_{mounts_, open_folders_};
   std::unique_ptr<base::ThreadLane> outside_;  // it and the threads that it starts see the files on disk
   std::vector<Cover> covers_;
   base::Connection host_;

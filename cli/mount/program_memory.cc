@@ -1,47 +1,45 @@
 // See program_memory.h.
 #include "cli/mount/program_memory.h"
 
-#include <sys/uio.h>
+#include <fcntl.h>
 
 #include <algorithm>
-#include <fstream>
+#include <climits>
+#include <cstring>
+#include <functional>
 #include <map>
 #include <sstream>
 #include <string_view>
+
+#include "cli/mount/files/requester.h"
 
 namespace cli::mount {
 namespace {
 
 constexpr std::uint64_t kSearchedMax = std::uint64_t{1} << 30;  // bytes of a process
 constexpr std::size_t kSearchPart = 1 << 20;
-constexpr std::size_t kPragmaMax = 64;
+constexpr std::size_t kOverlap = 1024;  // SQLite's paths have at most 512 bytes
+constexpr std::uint64_t kPage = 4096;
+constexpr std::string_view kBeforePath{"\0\0\0\0", 4};
+constexpr unsigned char kLastJournalMode = 5;
 
-// `text` is in lower case.
-bool has_exclusive_pragma(std::string_view text) {
-  constexpr std::string_view kName = "locking_mode";
-  for (std::size_t at = 0; (at = text.find(kName, at)) != std::string_view::npos;) {
-    at += kName.size();
-    const std::size_t value = text.find_first_not_of(" =('\"", at);
-    if (value != at && value != std::string_view::npos && text.substr(value).starts_with("exclusive")) return true;
-  }
-  return false;
-}
-
-}  // namespace
-
-std::string read_memory(pid_t thread, std::uint64_t address, std::size_t length) {
+std::string read_at(const Descriptor& memory, std::uint64_t address, std::size_t length) {
   std::string bytes(length, '\0');
-  const iovec ours{bytes.data(), length};
-  const iovec theirs{reinterpret_cast<void*>(address), length};  // NOLINT(performance-no-int-to-ptr)
-  bytes.resize(static_cast<std::size_t>(std::max<ssize_t>(0, ::process_vm_readv(thread, &ours, 1, &theirs, 1, 0))));
+  const ssize_t size = ::pread(memory.get(), bytes.data(), length, static_cast<off_t>(address));
+  bytes.resize(static_cast<std::size_t>(std::max<ssize_t>(0, size)));
   return bytes;
 }
 
-// The smallest mappings come first, because a large one is often only reserved.
-bool asks_for_exclusive_mode(pid_t thread) {
+// Shows the private memory in parts that overlap, until `visit` returns true. The smallest mappings come first, because a large one is
+// often only reserved.
+bool search(pid_t process, const Descriptor& memory,
+            const std::function<bool(std::string&, std::uint64_t address)>& visit) {
+  const Descriptor file = open_in_proc(process, "maps", O_RDONLY);
+  std::string maps;
+  for (std::string part; !(part = read_at(file, maps.size(), kPage)).empty();) maps += part;
   std::multimap<std::uint64_t, std::uint64_t> starts;  // by length
-  std::ifstream maps("/proc/" + std::to_string(thread) + "/maps");
-  for (std::string line; std::getline(maps, line);) {
+  std::istringstream lines(maps);
+  for (std::string line; std::getline(lines, line);) {
     std::uint64_t begin = 0;
     std::uint64_t end = 0;
     char dash = 0;
@@ -53,13 +51,80 @@ bool asks_for_exclusive_mode(pid_t thread) {
   std::uint64_t searched = 0;
   for (const auto& [length, begin] : starts)
     for (std::uint64_t at = 0; at < length && searched < kSearchedMax; at += kSearchPart) {
-      const auto size = static_cast<std::size_t>(std::min<std::uint64_t>(length - at, kSearchPart + kPragmaMax));
-      std::string text = read_memory(thread, begin + at, size);
+      const auto size = static_cast<std::size_t>(std::min<std::uint64_t>(length - at, kSearchPart + kOverlap));
       searched += size;
-      for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-      if (has_exclusive_pragma(text)) return true;
+      if (std::string text = read_at(memory, begin + at, size); visit(text, begin + at)) return true;
     }
   return false;
+}
+
+bool has_exclusive_pragma(std::string& text, std::uint64_t /*address*/) {
+  constexpr std::string_view kName = "locking_mode";
+  for (char& c : text) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  for (std::size_t at = 0; (at = text.find(kName, at)) != std::string::npos;) {
+    at += kName.size();
+    const std::size_t value = text.find_first_not_of(" =('\"", at);
+    if (value != at && value != std::string::npos && std::string_view(text).substr(value).starts_with("exclusive"))
+      return true;
+  }
+  return false;
+}
+
+// sqlite3PagerOpen() makes one block of less than a page: the Pager and its files, a pointer to the Pager, four zeros, and the path.
+// The Pager begins with a pointer and the bytes exclusiveMode, journalMode and useJournal, and has a pointer to that path.
+// In WebAssembly, a pointer counts from the start of some page. `before`: the bytes that end at `path_address`.
+std::optional<bool> is_exclusive_pager(const Descriptor& memory, std::string_view before, std::uint64_t path_address) {
+  for (const std::size_t width : {8U, 4U}) {
+    const std::size_t gap = width + kBeforePath.size();
+    if (before.size() < gap || !before.ends_with(kBeforePath)) continue;
+    std::uint64_t pointer = 0;
+    std::memcpy(&pointer, &before[before.size() - gap], width);
+    const std::size_t length = (path_address - gap - pointer) % kPage;
+    const std::string pager = read_at(memory, path_address - gap - length, length);
+    const std::uint64_t to_path = pointer + length + gap;
+    if (pager.size() < 2 * width || pager.find(reinterpret_cast<const char*>(&to_path), 0, width) == std::string::npos)
+      continue;
+    const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(pager[width + at]); };
+    if (byte(0) <= 1 && byte(1) <= kLastJournalMode && byte(2) == 1) return byte(0) == 1;
+  }
+  return std::nullopt;
+}
+
+}  // namespace
+
+std::string read_memory(pid_t thread, std::uint64_t address, std::size_t length) {
+  return read_at(open_in_proc(thread, "mem", O_RDONLY), address, length);
+}
+
+std::optional<std::string> path_at(pid_t thread, std::uint64_t address) {
+  const Descriptor memory = open_in_proc(thread, "mem", O_RDONLY);
+  if (memory.get() < 0) return std::nullopt;
+  const std::string bytes = read_at(memory, address, PATH_MAX);
+  return bytes.substr(0, bytes.find('\0'));
+}
+
+bool asks_for_exclusive_mode(pid_t thread) {
+  return search(thread, open_in_proc(thread, "mem", O_RDONLY), has_exclusive_pragma);
+}
+
+// Behind a link or after chroot(), the process knows only the file's name as this one does.
+std::optional<bool> has_exclusive_connection(pid_t process, const std::string& path) {
+  const Descriptor memory = open_in_proc(process, "mem", O_RDONLY);
+  if (memory.get() < 0) return std::nullopt;
+  const std::string name = path.substr(path.rfind('/')) + '\0';
+  std::optional<bool> by_path;
+  std::optional<bool> by_name;
+  search(process, memory, [&](std::string_view text, std::uint64_t address) {
+    for (std::size_t hit = 0; (hit = text.find(name, hit)) != std::string_view::npos; hit += name.size()) {
+      const std::size_t start = text.rfind('\0', hit) + 1;
+      const std::optional<bool> is_exclusive = is_exclusive_pager(memory, text.substr(0, start), address + start);
+      std::optional<bool>& found = text.substr(start, hit + name.size() - 1 - start) == path ? by_path : by_name;
+      if (is_exclusive) found = *is_exclusive || found.value_or(false);
+    }
+    return by_path.value_or(false);
+  });
+  if (by_path || by_name) return by_path ? by_path : by_name;
+  return search(process, memory, has_exclusive_pragma) ? std::nullopt : std::optional(false);
 }
 
 }  // namespace cli::mount

@@ -1,17 +1,24 @@
-// What the memory of a thread of the program says. Without the right to trace that thread, the memory seems empty. Any thread.
+// What the memory of a thread of the program says. Any thread.
 #pragma once
 
 #include <sys/types.h>
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 
 namespace cli::mount {
 
-// It ends where the mapping does.
+// It ends where the mapping does. Empty also if the thread may not be inspected.
 std::string read_memory(pid_t thread, std::uint64_t address, std::size_t length);
-// A reader with locking_mode=EXCLUSIVE and no WAL makes the calls of one long transaction. So the text of that pragma decides.
+// Nothing: the thread may not be inspected.
+std::optional<std::string> path_at(pid_t thread, std::uint64_t address);
+
+// A reader with locking_mode=EXCLUSIVE and no WAL makes the calls of one long transaction. So only the memory tells them apart.
+// It has the text of that pragma, which may be meant for another database.
 bool asks_for_exclusive_mode(pid_t thread);
+// Of the open connections to `path`. Nothing: the process may not be inspected, or it has that text and a SQLite before 3.32.
+std::optional<bool> has_exclusive_connection(pid_t process, const std::string& path);
 
 }  // namespace cli::mount

@@ -28,6 +28,7 @@ struct MappedPath {
   [[nodiscard]] std::string place() const;
   // Of the place of one file.
   [[nodiscard]] std::string folder() const;
+  [[nodiscard]] bool has_placeholder() const;
   // The pattern with its folder, for glob() and fnmatch().
   [[nodiscard]] std::string shell_pattern() const;
   // A Mark (server/mark.h) of this name says that a launcher uses the database, or those of the pattern.

@@ -118,7 +118,15 @@ class CoveredFolders::FolderNode final : public PlainNode {
       if (const std::filesystem::path place = mapped.is_pattern() ? "" : mapped.place();
           place.parent_path() == path() && all_.files_.get(mapped)->is_missing())
         missing.insert(place.filename());
-    handle = list_folder(std::move(opened), [missing](const char* name) { return missing.contains(name); });
+    const bool is_of_program = !is_thread_of(requester.thread, ::getpid());
+    if (is_of_program)
+      if (const int error = all_.open_.add(std::static_pointer_cast<PlainNode>(shared_from_this())); error != 0)
+        return error;
+    const auto on_release = [this, is_of_program] {
+      if (is_of_program) all_.open_.remove(number());
+    };
+    handle = list_folder(
+        std::move(opened), [missing](const char* name) { return missing.contains(name); }, on_release);
     return 0;
   }
 

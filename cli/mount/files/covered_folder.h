@@ -10,6 +10,7 @@
 
 #include "base/result.h"
 #include "cli/mount/files/database_file.h"
+#include "cli/mount/files/open_folders.h"
 #include "cli/mount/files/plain_node.h"
 #include "cli/mount/files/virtual_place.h"
 
@@ -17,7 +18,7 @@ namespace cli::mount {
 
 class CoveredFolders {
  public:
-  explicit CoveredFolders(DatabaseFiles& files) : files_(files) {}
+  CoveredFolders(DatabaseFiles& files, OpenFolders& open) : files_(files), open_(open) {}
 
   // kIo.
   base::Result<SharedNode> root_at(const std::string& path);
@@ -33,6 +34,7 @@ class CoveredFolders {
   SharedNode side_file_at(const std::string& path);
 
   DatabaseFiles& files_;
+  OpenFolders& open_;
   base::Mutex mutex_;
   dev_t home_device_ GUARDED_BY(mutex_) = 0;
   // The kernel and the open files keep these alive.

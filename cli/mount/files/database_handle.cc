@@ -5,6 +5,7 @@
 #include <sys/file.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "base/log.h"
@@ -21,6 +22,7 @@ using Type = FileLock::Type;
 constexpr base::Micros kTurnMax = 10 * base::kSecond;
 constexpr base::Micros kLockAfterCommitMax = 3 * base::kSecond;
 constexpr base::Micros kEmptyReadMax = 10 * base::kSecond;
+constexpr base::Micros kJudgeEveryMax = 60 * base::kSecond;
 // The kernel copies no byte beyond the size that it knows.
 constexpr std::int64_t kAnySize = std::int64_t{1} << 48;
 
@@ -205,17 +207,28 @@ void DatabaseHandle::tick() {
   if (is_older(connection_.needs_wal_since(), kTurnMax) && !is_stopped(locker_)) connection_.end_need_of_wal();
   if (is_older(connection_.keeps_lock_since(), kLockAfterCommitMax) && !is_stopped(locker_))
     file_->all.on_trouble(Trouble::kKeptLock, file_->database, locker_);
-  // The text of the pragma may be meant for another database.
-  if (file_->all.settings.lost_write == "strict" && !has_judged_empty_read_ &&
-      is_older(connection_.reads_empty_since(), kLockAfterCommitMax) && !is_stopped(locker_))
-    if (const auto exists = file_->database.exists(base::now()); exists && *exists) {
-      has_judged_empty_read_ = true;
-      if (asks_for_exclusive_mode(locker_)) file_->all.on_trouble(Trouble::kKeptLock, file_->database, locker_);
-    }
+  if (is_older(connection_.reads_empty_since(), kLockAfterCommitMax) && !is_stopped(locker_)) judge_empty_read();
   if (is_older(connection_.reads_empty_since(), kEmptyReadMax))
     file_->database.tell(
         "a connection has kept its read lock for over 10 s, from before the database was created, and sees no commit. "
         "End its read, and use locking_mode=NORMAL");
+}
+
+// A long transaction makes the same calls, and may keep its snapshot. The program can still change the mode within it.
+void DatabaseHandle::judge_empty_read() {
+  const base::Micros since = connection_.reads_empty_since();
+  const base::Micros now = base::now();
+  if (since == 0 || (judged_read_ == since && now < judged_at_ + std::min(judged_at_ - since, kJudgeEveryMax))) return;
+  if (const auto exists = file_->database.exists(now); !exists || !*exists) return;
+  const pid_t process = locker_;
+  const std::optional<bool> is_exclusive = has_exclusive_connection(process, place_->path());
+  if (connection_.reads_empty_since() != since || (!is_exclusive && now < since + kEmptyReadMax)) return;
+  judged_read_ = since;
+  judged_at_ = now;
+  if (!is_exclusive)
+    file_->database.tell("the launcher cannot tell the locking mode of a long read; create the database first");
+  if (is_exclusive.value_or(file_->all.settings.lost_write != "error"))
+    file_->all.on_trouble(Trouble::kKeptLock, file_->database, process);
 }
 
 DatabaseNode::DatabaseNode(std::shared_ptr<DatabaseFile> file, std::shared_ptr<Place> place, ino_t number)

@@ -50,6 +50,7 @@ class DatabaseHandle final : public Handle, public std::enable_shared_from_this<
   bool provide(Need need);
   int checked(int error, pid_t thread);
   void end_write();
+  void judge_empty_read();
 
   const std::shared_ptr<DatabaseFile> file_;
   const std::shared_ptr<Place> place_;
@@ -59,7 +60,8 @@ class DatabaseHandle final : public Handle, public std::enable_shared_from_this<
   std::atomic<pid_t> locking_thread_ = 0;
   std::atomic<pid_t> writer_ = 0;  // for FileLocks; 0: none
   std::atomic<bool> has_claim_ = false;
-  std::atomic<bool> has_judged_empty_read_ = false;
+  base::Micros judged_read_ = 0;  // its start. These two are used by tick()
+  base::Micros judged_at_ = 0;
   // These are used under the mutex of the connection.
   NodesOfFiles nodes_;
   std::unique_ptr<Place::Claim> claim_;

@@ -50,7 +50,7 @@ int wait_in_kernel(const Requester& requester, const std::function<int()>& call)
 // While there are locks, all are on one inode, also if a deployment replaces the file.
 Descriptor FileLocks::open(int flags) {
   const Descriptor* const known = !owners_.empty()   ? &owners_.begin()->second.file
-                                  : !flocks_.empty() ? &flocks_.begin()->second
+                                  : !flocks_.empty() ? &flocks_.begin()->second.file
                                                      : nullptr;
   Descriptor file = open_(flags);
   struct stat ours {};
@@ -137,23 +137,28 @@ int FileLocks::try_flock(const Handle& handle, int operation) {
   if (!flocks_.contains(&handle)) {
     Descriptor file = open(O_RDONLY);
     if (file.get() < 0) return ENOLCK;
-    flocks_.emplace(&handle, std::move(file));
+    flocks_.emplace(&handle, Flock{std::move(file)});
   }
-  return ::flock(flocks_.at(&handle).get(), operation | LOCK_NB) == 0 ? 0 : errno;
+  Flock& own = flocks_.at(&handle);
+  const int error = ::flock(own.file.get(), operation | LOCK_NB) == 0 ? 0 : errno;
+  own.kind = error == 0 ? operation & ~LOCK_NB : 0;
+  return error;
 }
 
 // The wait for a folder can outlast its call, and must not change a later lock of the handle. So it has a descriptor of its own.
+// That descriptor would also wait for a lock that another thread gets for the same handle.
 int FileLocks::flock(const Requester& requester, const Handle& handle, int operation) {
   Descriptor spare;
   bool is_granted = false;
   const auto attempt = [&] {
     if (spare.get() >= 0 && requester.is_interrupted()) return EINTR;
     const base::MutexLock lock(mutex_);
-    return is_granted ? (flocks_[&handle] = std::move(spare), 0) : try_flock(handle, operation);
+    return is_granted ? (flocks_[&handle] = {std::move(spare), operation}, 0) : try_flock(handle, operation);
   };
   const auto queue = [&] {
     if (const base::MutexLock lock(mutex_); spare.get() < 0) spare = open(O_RDONLY);
-    const int error = wait_in_kernel(requester, [&] { return ::flock(spare.get(), operation); });
+    const Requester waiter{.is_interrupted = [&] { return requester.is_interrupted() || has_flock(handle); }};
+    const int error = wait_in_kernel(waiter, [&] { return ::flock(spare.get(), operation); });
     is_granted = error == 0;
     return error == 0 || error == EINTR;
   };
@@ -166,6 +171,21 @@ int FileLocks::flock_past_closed(const Handle& handle, int operation) {
   if (const int error = try_flock(handle, operation); error != EAGAIN) return error;
   std::erase_if(flocks_, [&handle](const auto& each) { return each.first != &handle; });
   return try_flock(handle, operation);
+}
+
+int FileLocks::take_over_flock(const Handle& handle) {
+  const base::MutexLock lock(mutex_);
+  const auto holder =
+      std::find_if(flocks_.begin(), flocks_.end(), [](const auto& each) { return each.second.kind == LOCK_EX; });
+  if (holder == flocks_.end() || holder->first == &handle) return try_flock(handle, LOCK_EX);
+  Descriptor file(::fcntl(holder->second.file.get(), F_DUPFD_CLOEXEC, 0));
+  return file.get() < 0 ? ENOLCK : (flocks_[&handle] = {std::move(file), LOCK_EX}, 0);
+}
+
+bool FileLocks::has_flock(const Handle& handle) {
+  const base::MutexLock lock(mutex_);
+  const auto found = flocks_.find(&handle);
+  return found != flocks_.end() && found->second.kind != 0;
 }
 
 void FileLocks::flush(const Handle& handle, std::uint64_t owner, Scope scope) {

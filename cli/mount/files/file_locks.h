@@ -6,7 +6,6 @@
 #include <functional>
 #include <map>
 #include <set>
-#include <string>
 #include <utility>
 
 #include "base/ids.h"
@@ -26,6 +25,9 @@ class FileLocks {
   int flock(const Requester& requester, const Handle& handle, int operation);
   // It does not wait. The caller knows that no open handle is in the way, so this ends the locks of closed handles.
   int flock_past_closed(const Handle& handle, int operation);
+  // An exclusive lock, without a wait. If another handle has that lock, both keep it until both have given it up.
+  int take_over_flock(const Handle& handle);
+  bool has_flock(const Handle& handle);
   // Ends the fcntl() locks of `owner`; with kOfHandle only if it has used this handle for one.
   enum class Scope : std::uint8_t { kOfHandle, kOfFile };
   void flush(const Handle& handle, std::uint64_t owner, Scope scope);
@@ -42,6 +44,10 @@ class FileLocks {
     pid_t process = 0;
     bool covers_sqlite = false;
   };
+  struct Flock {
+    Descriptor file;
+    int kind = 0;  // LOCK_SH or LOCK_EX; 0: the lock was refused
+  };
   Descriptor open(int flags) REQUIRES(mutex_);
   int try_lock(const Handle& handle, const FileLock& lock);
   [[nodiscard]] bool waits_for_writer(const FileLock& lock) const REQUIRES(mutex_);
@@ -54,12 +60,9 @@ class FileLocks {
   base::Mutex mutex_;
   base::CondVar changed_;
   std::map<std::uint64_t, Owner> owners_ GUARDED_BY(mutex_);
-  std::map<const Handle*, Descriptor> flocks_ GUARDED_BY(mutex_);
+  std::map<const Handle*, Flock> flocks_ GUARDED_BY(mutex_);
   std::multiset<pid_t> writers_ GUARDED_BY(mutex_);
   base::Micros closed_at_ GUARDED_BY(mutex_) = 0;  // of a handle whose locks last until its release
 };
-
-// By which this process can name the file of one of its descriptors.
-inline std::string path_of(const Descriptor& file) { return "/proc/thread-self/fd/" + std::to_string(file.get()); }
 
 }  // namespace cli::mount

@@ -27,8 +27,12 @@ int error_of(long rc) { return rc < 0 ? errno : 0; }
 
 class FolderHandle final : public Handle {
  public:
-  FolderHandle(std::shared_ptr<FileLocks> locks, Descriptor folder, std::function<bool(const char*)> hides)
-      : locks_(std::move(locks)), folder_(std::move(folder)), hides_(std::move(hides)) {}
+  FolderHandle(std::shared_ptr<FileLocks> locks, Descriptor folder, std::function<bool(const char*)> hides,
+               std::function<void()> on_release)
+      : locks_(std::move(locks)),
+        folder_(std::move(folder)),
+        hides_(std::move(hides)),
+        on_release_(std::move(on_release)) {}
   FolderHandle(const FolderHandle&) = delete;
   FolderHandle& operator=(const FolderHandle&) = delete;
 
@@ -41,6 +45,7 @@ class FolderHandle final : public Handle {
   }
 
   int sync() override { return error_of(::fsync(folder_.get())); }
+  void release() override { on_release_(); }
 
   // The kernel lists a folder with one request at a time.
   int list(std::int64_t offset, const AddEntry& add) override {
@@ -64,6 +69,7 @@ class FolderHandle final : public Handle {
   const std::shared_ptr<FileLocks> locks_;
   const Descriptor folder_;
   const std::function<bool(const char*)> hides_;
+  const std::function<void()> on_release_;
 };
 
 }  // namespace
@@ -230,9 +236,10 @@ int PlainNode::adopt(Descriptor opened, SharedHandle& handle) {
   return make_handle([&opened](Descriptor& out) { return out = std::move(opened), 0; }, handle);
 }
 
-SharedHandle PlainNode::list_folder(Descriptor folder, std::function<bool(const char*)> hides) {
+SharedHandle PlainNode::list_folder(Descriptor folder, std::function<bool(const char*)> hides,
+                                    std::function<void()> on_release) {
   return std::make_shared<FolderHandle>(std::shared_ptr<FileLocks>(shared_from_this(), &locks_), std::move(folder),
-                                        std::move(hides));
+                                        std::move(hides), std::move(on_release));
 }
 
 }  // namespace cli::mount

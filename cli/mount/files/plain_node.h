@@ -33,13 +33,14 @@ class PlainNode : public Node {
   // For a file that has just been created, whose mode may forbid an open.
   int adopt(Descriptor opened, SharedHandle& handle);
   [[nodiscard]] const Descriptor& file() const { return file_; }
+  FileLocks& locks() { return locks_; }
   [[nodiscard]] ino_t number() const { return number_; }
   // Its present path on disk.
   [[nodiscard]] std::string path() const;
 
  protected:
   // `folder`: this node, open for reading. `hides`: which names a listing leaves out.
-  SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides);
+  SharedHandle list_folder(Descriptor folder, std::function<bool(const char*)> hides, std::function<void()> on_release);
 
  private:
   class FileHandle;

@@ -9,7 +9,6 @@
 
 #include <array>
 #include <cerrno>
-#include <climits>
 #include <csignal>
 #include <cstdint>
 #include <iterator>
@@ -173,13 +172,6 @@ Descriptor open_in_proc(pid_t thread, const std::string& name, int flags) {
     error = errno;
   }
   return errno = error, Descriptor(fd);
-}
-
-std::optional<std::string> path_at(pid_t thread, std::uint64_t address) {
-  const Descriptor memory = open_in_proc(thread, "mem", O_RDONLY);
-  if (memory.get() < 0) return std::nullopt;
-  std::array<char, PATH_MAX + 1> text{};
-  return ::pread(memory.get(), text.data(), PATH_MAX, static_cast<off_t>(address)) > 0 ? text.data() : "";
 }
 
 Impersonation::Impersonation(const Requester& requester)

@@ -42,10 +42,11 @@ std::optional<std::int64_t> length_of_sendfile(pid_t thread);
 // It is in stat(), and not in lstat() or a call for which the kernel itself asks. True also if it may not be inspected.
 bool is_in_stat(pid_t thread);
 
+// By which this thread can name the file of one of its descriptors.
+inline std::string path_of(int fd) { return "/proc/thread-self/fd/" + std::to_string(fd); }
+inline std::string path_of(const Descriptor& file) { return path_of(file.get()); }
 // `name`: in the thread's folder of /proc. EACCES: the thread may not be inspected.
 Descriptor open_in_proc(pid_t thread, const std::string& name, int flags);
-// In the memory of the thread. Nothing: that may not be inspected.
-std::optional<std::string> path_at(pid_t thread, std::uint64_t address);
 
 // For its scope, this thread uses files with the rights of the requester.
 class Impersonation {

@@ -7,6 +7,7 @@ from harness.links import Links
 from run.launching import PYTHON, Machine
 
 MOUNT = ["--mount"]
+LOST_WRITE_STATUS = 74
 # Runs each line of its input as Python, and prints the value or the error.
 PYTHON_LOOP = """
 import ctypes, os, shutil, sqlite3, sys, time
@@ -37,6 +38,12 @@ def with_own_device(mode):
 def forbidding(call, action):
     """What comes before a command, so that a seccomp filter answers that call with "error" as Docker does, or with "kill" as systemd does."""
     return PYTHON, os.path.join(os.path.dirname(__file__), "programs", "forbid_call.py"), call, action
+
+
+def waiters_at(path):
+    """How many flock() calls are in the kernel's queue for that file, on disk and on the mount."""
+    with open("/proc/locks") as locks:
+        return sum("-> FLOCK" in line and f":{os.stat(path).st_ino} " in line for line in locks)
 
 
 def start_python(machine, *options, db="app.db"):

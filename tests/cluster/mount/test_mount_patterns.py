@@ -5,8 +5,8 @@ import os
 import statistics
 import subprocess
 
-from harness import prepared, scenes, wait_until
-from mount.mounted import MOUNT, forbidding, machines, start_python
+from harness import PATIENCE, prepared, scenes, wait_until
+from mount.mounted import MOUNT, machines, start_python, waiters_at
 from run.launching import AS_NOBODY, NOBODY, PYTHON, Machine, ask, finish, image
 from support.mount import need_mount
 
@@ -154,21 +154,19 @@ def waiter_gets_its_turn_among_others(workspace):
             os.remove(machine.path("done"))
 
 
-def lock_that_cannot_be_passed_on_is_reported(workspace):
-    """The innocent program locks a file there, and a folder elsewhere."""
-    with image(workspace) as machine:
-        def run(call, action, script, *options, code=0):
-            launcher = "bin/hiqlite", "run", *(options or ["-c", "{}"]), *MOUNT, "--db", "data/*.db", "--"
-            done = machine.call(*forbidding(call, action), *launcher, "sh", "-ec", f"sqlite3 data/a.db VACUUM; {script}", code=code)
-            return done.stdout + done.stderr
-
-        os.mkdir(machine.path("data"))
-        for action in "error", "kill":
-            assert "excludes no process outside" in run("pidfd_getfd", action, "flock data true")
-            assert "excludes no process outside" not in run("pidfd_getfd", action, "flock data/lock flock . true")
-        assert "excludes no process outside" in run("seccomp", "error", "flock data true")
-        os.remove(machine.path("data/a.db"))
-        assert "would exclude no other launcher" in run("pidfd_getfd", "kill", "flock data true", "--check", code=1)
+def threads_share_the_lock_of_an_open_file(workspace):
+    with machines(workspace, 1) as (_, (machine,)):
+        program = start_python(machine, db="data/*.db")
+        assert ask(program, "from fcntl import *; import threading; open('data/file', 'w').close()") == "ok"
+        for name in "data", "data/file":
+            outside = os.open(machine.path(name), os.O_RDONLY)
+            fcntl.flock(outside, fcntl.LOCK_EX)
+            assert ask(program, f"fd = os.open('{name}', os.O_RDONLY); both = [threading.Thread(target=flock, args=(fd, LOCK_EX)) for _ in '12']; "
+                                "[each.start() for each in both]") == "ok"
+            wait_until(lambda path=machine.path(name): waiters_at(path) == 2, "both threads in the queue")
+            os.close(outside)
+            assert ask(program, f"[each.join({PATIENCE}) or each.is_alive() for each in both]") == "[False, False]"
+        assert finish(program) == 0
 
 
 def template_is_imported_or_refused(workspace):
@@ -196,9 +194,8 @@ def files_have_the_rights_of_their_user(workspace):
             assert run(script, code=None).stdout == "", script
 
 
-LOCKS = prepared(need_mount, lock_on_a_folder_excludes_all, waiter_gets_its_turn_among_others)
+LOCKS = prepared(need_mount, lock_on_a_folder_excludes_all, waiter_gets_its_turn_among_others, threads_share_the_lock_of_an_open_file)
 SCENES = scenes(*prepared(need_mount, other_files_stay_local),
                 slow=prepared(need_mount, program_names_its_databases, local_wal_file_has_one_launcher, template_is_imported_or_refused,
-                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user,
-                              lock_that_cannot_be_passed_on_is_reported) + LOCKS,
+                              nothing_seems_shared_with_other_launchers, files_have_the_rights_of_their_user) + LOCKS,
                 memory=True, threads=LOCKS)

@@ -4,12 +4,11 @@ import os
 import signal
 
 from harness import PATIENCE, prepared, read_proc, scenes, wait_until
-from mount.mounted import machines, start_python
+from mount.mounted import LOST_WRITE_STATUS, machines, start_python
 from run.launching import HIQLITE, PYTHON, Machine, ask, descendant, finish
 from support.mount import need_mount
 
 REPORTS = ("--lost-write", "error")
-LOST_WRITE_STATUS = 74
 INSERT = "db.execute('INSERT INTO t VALUES (0)')"
 # The kernel writes the -shm back, drops it from its cache, and reads it again.
 EVICT = """
@@ -91,18 +90,18 @@ def no_reader_stays_stale(workspace):
 
 
 def reader_of_a_new_database_does_not_stay_stale(workspace):
-    """All have locked the empty file. The two innocent readers are in long transactions. They begin first, so their launchers look as often."""
-    tables = "one(db, 'SELECT count(*) FROM sqlite_master')"
+    """All have locked the empty file. The innocent reader is in a long transaction, and has that mode on other connections."""
+    tables, exclusive = "one(db, 'SELECT count(*) FROM sqlite_master')", "execute('PRAGMA locking_mode = EXCLUSIVE')"
     with machines(workspace, 1) as (_, (machine,)):
-        other, innocent, reader = start_python(machine), *(start_python(machine, "--lost-write", "strict") for _ in range(2))
-        assert ask(other, "cache = connect(':memory:'); cache.execute('PRAGMA locking_mode = EXCLUSIVE')") == "ok"
-        for program, first in (other, "BEGIN"), (innocent, "BEGIN"), (reader, "PRAGMA locking_mode = EXCLUSIVE"):
-            assert ask(program, f"db = connect(); db.executescript('{first}')") == "ok" and ask(program, tables) == "0"
+        innocent, late, reader = (start_python(machine) for _ in range(3))
+        assert ask(innocent, f"os.mkdir('cache'); others = [connect(name).{exclusive} for name in (':memory:', 'cache/app.db', 'app.db')]; "
+                             "others[-1].fetchall(); others[-1].connection.close()") == "ok"
+        for program, first in (innocent, "execute('BEGIN')"), (late, "execute('BEGIN')"), (reader, exclusive):
+            assert ask(program, f"db = connect(); db.{first}") == "ok" and ask(program, tables) == "0"
         machine.run("sqlite3", "app.db", "CREATE TABLE t(x)", options=["--mount"])
         assert reader.wait(PATIENCE) == LOST_WRITE_STATUS and "app.db: the program keeps its lock" in machine.log()
-        machine.wait_for_log("has kept its read lock")
-        for program in other, innocent:
-            assert ask(program, "db.execute('COMMIT')") == "ok" and ask(program, tables) == "1" and finish(program) == 0
+        assert ask(late, f"db.{exclusive}; db.execute('COMMIT')") in ("ok", "") and late.wait(PATIENCE) == LOST_WRITE_STATUS
+        assert ask(innocent, "db.execute('COMMIT')") == "ok" and ask(innocent, tables) == "1" and finish(innocent) == 0
 
 
 def rollback_journal_beside_another_database_is_reported(workspace):

@@ -130,7 +130,7 @@ def folder_is_served_without_seccomp(workspace):
         assert ask(program, "db = connect('data/app.db'); db.execute('UPDATE t SET x = 8')") == "ok"
         assert ask(program, "open('data/sub/a', 'w').close(); os.rename('data/sub/a', 'data/other/a')") == "ok"
         assert ask(program, "one(db, 'SELECT x FROM t')") == "8"
-        assert finish(program) == 0 and "serves that whole folder" in machine.log() and "excludes no process outside" in machine.log()
+        assert finish(program) == 0 and "serves that whole folder" in machine.log() and "cannot see a flock" in machine.log()
 
 
 def foreign_wal_is_hidden(workspace):
