@@ -378,7 +378,8 @@ std::string MountUses::objection_to_folder(const std::string& folder) const {
       locked != locked_folders_.end() &&
       !(mount::CallFilter::is_possible() && mount::CallFilter::can_copy_descriptors()))
     return "locks the folder " + *locked +
-           ", which could stay locked for other processes until it is closed; to avoid that, the launcher needs Linux "
+           ", which would be locked for other processes beyond what it asks for; to avoid that, the launcher needs "
+           "Linux "
            "5.14, and the system calls seccomp and pidfd_getfd";
   return skips_folder_ ? kSkips : "";
 }

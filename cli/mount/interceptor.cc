@@ -65,7 +65,7 @@ void Interceptor::answer_flock(const Call& call) {
   const std::string path = error == 0 ? path_of(file) : "/proc/" + std::to_string(call.thread) + "/" + name;
   const std::optional<ino_t> number = mounts_.number_at(path);
   if (!number) return filter_.pass_on(call);
-  if (error != 0) return filter_.answer(call, ENOLCK);
+  if (explained(error) != 0) return filter_.answer(call, ENOLCK);
   SharedHandle handle = try_flock(call, *number);
   if (handle == nullptr) return;
   const auto idle = std::find_if(waiters_.begin(), waiters_.end(), [](const Waiter& each) { return !each.is_busy; });
@@ -110,7 +110,7 @@ void Interceptor::lock_for_all(const Call& call, std::optional<ino_t> number) {
   if (const int error = folders_.lock(number); error != 0) return filter_.answer(call, error);
   if (folders_.is_locked(number))
     base::tell_once(std::string("hiqlite: the launcher cannot inspect a flock of the program. So a folder of the mount "
-                                "may stay locked for other processes until the program has closed it; ") +
+                                "is locked for other processes also by a shared lock, and up to a second longer; ") +
                     kTraceAdvice);
   filter_.pass_on(call);
 }

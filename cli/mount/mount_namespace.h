@@ -42,6 +42,7 @@ class MountNamespace {
   base::Status enter(const std::string& point, const std::function<void()>& outside);
   [[nodiscard]] bool has_user_namespace() const { return has_user_namespace_; }
   [[nodiscard]] int device() const { return device_.get(); }
+  [[nodiscard]] dev_t files_device() const { return files_device_; }
   // After enter(), and before all that follows. When `prepare` runs, the thread of run() exists, and has not copied the descriptors yet.
   base::Status start(const std::function<void()>& prepare);
 

@@ -197,6 +197,7 @@ class MountProcess {
     if (base::now() >= ticked_at_ + kLookEveryMs / 2 * base::kMillisecond) {
       ticked_at_ = base::now();
       files_->tick();
+      open_folders_.tick();
     }
     const base::Status covered = cover_copies();
     if (covered) uncovered_at_ = 0;

@@ -18,8 +18,9 @@ namespace {
 
 constexpr std::uint64_t kSearchedMax = std::uint64_t{1} << 30;  // bytes of a process
 constexpr std::size_t kSearchPart = 1 << 20;
-constexpr std::size_t kOverlap = 1024;  // SQLite's paths have at most 512 bytes
 constexpr std::uint64_t kPage = 4096;
+constexpr std::size_t kOverlap = 2 * kPage;
+constexpr std::size_t kPagerMax = 320;  // bytes up to its pointer to the path
 constexpr std::string_view kBeforePath{"\0\0\0\0", 4};
 constexpr unsigned char kLastJournalMode = 5;
 
@@ -70,22 +71,39 @@ bool has_exclusive_pragma(std::string& text, std::uint64_t /*address*/) {
   return false;
 }
 
-// sqlite3PagerOpen() makes one block of less than a page: the Pager and its files, a pointer to the Pager, four zeros, and the path.
-// The Pager begins with a pointer and the bytes exclusiveMode, journalMode and useJournal, and has a pointer to that path.
-// In WebAssembly, a pointer counts from the start of some page. `before`: the bytes that end at `path_address`.
-std::optional<bool> is_exclusive_pager(const Descriptor& memory, std::string_view before, std::uint64_t path_address) {
+std::string pointer_to(std::uint64_t address, std::size_t width) {
+  return {reinterpret_cast<const char*>(&address), width};
+}
+
+// A Pager begins with a pointer to its VFS, and the bytes exclusiveMode, journalMode and useJournal. It has a pointer to its path.
+std::optional<bool> is_exclusive_pager(std::string_view pager, std::size_t width, std::uint64_t to_path) {
+  if (pager.size() < 2 * width) return std::nullopt;
+  const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(pager[width + at]); };
+  const bool is_pager = byte(0) <= 1 && byte(1) <= kLastJournalMode && byte(2) == 1 &&
+                        pager.substr(0, kPagerMax).find(pointer_to(to_path, width)) != std::string_view::npos;
+  return is_pager ? std::optional(byte(0) == 1) : std::nullopt;
+}
+
+// sqlite3PagerOpen() makes one block of less than a page: the Pager, its files, and the path. `block`: the bytes before that path.
+std::optional<bool> is_exclusive_block(std::string_view block, std::uint64_t path_address) {
   for (const std::size_t width : {8U, 4U}) {
+    // Since SQLite 3.32 they end with a pointer to the Pager, and four zeros. In WebAssembly, a pointer counts from the start of a page.
     const std::size_t gap = width + kBeforePath.size();
-    if (before.size() < gap || !before.ends_with(kBeforePath)) continue;
+    if (block.size() < gap) continue;
     std::uint64_t pointer = 0;
-    std::memcpy(&pointer, &before[before.size() - gap], width);
-    const std::size_t length = (path_address - gap - pointer) % kPage;
-    const std::string pager = read_at(memory, path_address - gap - length, length);
-    const std::uint64_t to_path = pointer + length + gap;
-    if (pager.size() < 2 * width || pager.find(reinterpret_cast<const char*>(&to_path), 0, width) == std::string::npos)
-      continue;
-    const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(pager[width + at]); };
-    if (byte(0) <= 1 && byte(1) <= kLastJournalMode && byte(2) == 1) return byte(0) == 1;
+    std::memcpy(&pointer, &block[block.size() - gap], width);
+    if (const std::size_t length = (path_address - pointer) % kPage;
+        block.ends_with(kBeforePath) && length <= block.size())
+      if (const auto found = is_exclusive_pager(block.substr(block.size() - length), width, pointer + length))
+        return found;
+    // In any version, the database file repeats the pointer to the VFS.
+    for (std::size_t length = path_address % width + 2 * width; length <= block.size(); length += width) {
+      const std::string_view pager = block.substr(block.size() - length);
+      const std::string_view vfs = pager.substr(0, width);
+      if (const auto found = is_exclusive_pager(pager, width, path_address);
+          found && vfs != pointer_to(0, width) && pager.find(vfs, width) != std::string_view::npos)
+        return found;
+    }
   }
   return std::nullopt;
 }
@@ -117,7 +135,8 @@ std::optional<bool> has_exclusive_connection(pid_t process, const std::string& p
   search(process, memory, [&](std::string_view text, std::uint64_t address) {
     for (std::size_t hit = 0; (hit = text.find(name, hit)) != std::string_view::npos; hit += name.size()) {
       const std::size_t start = text.rfind('\0', hit) + 1;
-      const std::optional<bool> is_exclusive = is_exclusive_pager(memory, text.substr(0, start), address + start);
+      const std::size_t length = std::min<std::size_t>(start, kPage);
+      const std::optional<bool> is_exclusive = is_exclusive_block(text.substr(start - length, length), address + start);
       std::optional<bool>& found = text.substr(start, hit + name.size() - 1 - start) == path ? by_path : by_name;
       if (is_exclusive) found = *is_exclusive || found.value_or(false);
     }

@@ -132,8 +132,10 @@ Ending ending_of(const base::Error& not_started) {
   return Ending{not_started.code == base::Code::kNotFound ? 127 : 126};
 }
 
+bool is_passed_on(int signal) { return signal == SIGTERM || signal == SIGINT || signal == SIGHUP; }
+
 int end_like(const Ending& ending) {
-  if (ending.signal == SIGTERM || ending.signal == SIGINT || ending.signal == SIGHUP) {
+  if (is_passed_on(ending.signal)) {
     base::flush_output();
     const sigset_t only = signal_set({ending.signal});
     std::signal(ending.signal, SIG_DFL);

@@ -33,6 +33,8 @@ Ending ending_of(const base::Error& not_started);
 // Returns the exit code, or ends this process by the signal.
 // So that a supervisor sees a clean stop. The first process of a container cannot end by a signal, and nobody wants its core dump.
 int end_like(const Ending& ending);
+// Whether end_like() ends by that signal.
+bool is_passed_on(int signal);
 
 // Blocks all signals but those of job control, which stop the launcher with its program, and those of a fault. No other thread may run yet.
 // Makes this process the parent of its orphaned descendants. Returns a signalfd.

@@ -159,7 +159,8 @@ class Launch {
     settings.has_lock = lock != nullptr;
     settings.is_init = runs_init_;
     settings.program = words;
-    const std::optional<Ending> ended = supervisor_.run(settings.command(), environment(lock), lock);
+    const std::optional<Ending> ended =
+        supervisor_.run(settings.command(), environment(lock), lock, std::nullopt, Supervisor::Process::kMount);
     const auto is_reserved = [](const MappedPath& mapped) {
       return vfs::look_at(mapped.path) == vfs::AtPath::kReserved;
     };

@@ -299,7 +299,7 @@ void Supervisor::look_again() {
 
 std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
                                       const std::vector<std::string>& environment, const ClusterLock* lock,
-                                      std::optional<base::FileOwner> user) {
+                                      std::optional<base::FileOwner> user, Process process) {
   Child child;
   const auto started = lock != nullptr ? child.watchdog.emplace().start(lock->timer(), words, environment, user)
                                        : start_child(Role::kProgram, words, environment, user);
@@ -308,6 +308,13 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   running_.push_back(&child);
   if (running_.size() == 1) resetter_.set_lock(lock);
   wait_for(child, lock);
+  // The program's file locks have ended with the mount.
+  if (const int signal = child.ending ? child.ending->signal : 0;
+      process == Process::kMount && signal != 0 && !is_passed_on(signal)) {
+    kill_descendants({node_.pid()});
+    say("hql-mount, which serves the mount, has died by signal " + std::to_string(signal) +
+        ", so the program was killed");
+  }
   if (child.ending && guards_ && running_.size() == 1) look_again();
   running_.pop_back();
   if (running_.empty()) resetter_.set_lock(nullptr);
@@ -316,7 +323,7 @@ std::optional<Ending> Supervisor::run(const std::vector<std::string>& words,
   const bool restarts = restarts_ && child.ending && child.ending->code != 0 && stop_signal_ == 0;
   if (!restarts && lock == nullptr && running_.empty() && node_.pid() != 0 && own_children().size() > 1)
     say(child.ending && child.ending->signal == SIGKILL
-            ? "the program, or the process that serves its mount, was killed. The node of its other processes stops now"
+            ? "the program was killed. The node of its other processes stops now"
             : "the program has left processes behind, and their node stops now; keep the program in the foreground");
   return child.ending;
 }

@@ -55,8 +55,10 @@ class Supervisor {
   void await_lock(const ClusterLock& lock, const std::string& waiting);
   // Runs a process to its end. Nothing: the launcher must end, or the process was stopped because `lock` was not confirmed.
   // With a lock no descendant is left. `user`: as for start_child().
+  enum class Process : std::uint8_t { kAny, kMount };
   std::optional<Ending> run(const std::vector<std::string>& words, const std::vector<std::string>& environment,
-                            const ClusterLock* lock, std::optional<base::FileOwner> user = std::nullopt);
+                            const ClusterLock* lock, std::optional<base::FileOwner> user = std::nullopt,
+                            Process process = Process::kAny);
   // The program starts, or stands by. If it lasts, the node's trial ends (node/cluster/standing.h).
   void begin_trial();
   // Ends what the program has left behind, and waits.

@@ -101,7 +101,7 @@ bool Call::succeeds(int error) {
   base::MutexLock lock(g_worker->mutex);
   fuse_req_t request = std::exchange(g_worker->request, nullptr);
   lock.unlock();
-  if (request != nullptr && error != 0) libfuse()->reply_err(request, error);
+  if (request != nullptr && error != 0) libfuse()->reply_err(request, explained(error));
   request_ = request;
   return request != nullptr && error == 0;
 }

@@ -211,7 +211,7 @@ void DatabaseHandle::tick() {
   if (is_older(connection_.reads_empty_since(), kEmptyReadMax))
     file_->database.tell(
         "a connection has kept its read lock for over 10 s, from before the database was created, and sees no commit. "
-        "End its read, and use locking_mode=NORMAL");
+        "End its read; with locking_mode=EXCLUSIVE a read never ends");
 }
 
 // A long transaction makes the same calls, and may keep its snapshot. The program can still change the mode within it.
@@ -226,7 +226,9 @@ void DatabaseHandle::judge_empty_read() {
   judged_read_ = since;
   judged_at_ = now;
   if (!is_exclusive)
-    file_->database.tell("the launcher cannot tell the locking mode of a long read; create the database first");
+    file_->database.tell(
+        "the launcher cannot tell the locking mode of a long read; create the database first, or give --lost-write "
+        "error");
   if (is_exclusive.value_or(file_->all.settings.lost_write != "error"))
     file_->all.on_trouble(Trouble::kKeptLock, file_->database, process);
 }

@@ -53,6 +53,7 @@ Descriptor FileLocks::open(int flags) {
                                   : !flocks_.empty() ? &flocks_.begin()->second.file
                                                      : nullptr;
   Descriptor file = open_(flags);
+  if (file.get() < 0) explained(errno);
   struct stat ours {};
   struct stat found {};
   if (known != nullptr && ::fstat(known->get(), &ours) == 0 &&

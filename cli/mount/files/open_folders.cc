@@ -3,16 +3,34 @@
 
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/sysmacros.h>
 
 #include <algorithm>
+#include <fstream>
+#include <iomanip>
+#include <sstream>
 
 #include "base/log.h"
+#include "base/os/posix_env.h"
 #include "vfs/lock/busy_wait.h"
 
 namespace cli::mount {
 namespace {
 
 constexpr base::Micros kDescriptorLook = 10 * base::kMillisecond;
+constexpr base::Micros kCallMax =
+    200 * base::kMillisecond;  // from the Interceptor's answer until the kernel has run the call
+
+// For the kernel's own lock. True also if that is not known.
+bool may_have_waiter(dev_t device, ino_t number) {
+  std::ostringstream file;
+  file << std::hex << std::setfill('0') << ' ' << std::setw(2) << major(device) << ':' << std::setw(2) << minor(device)
+       << ':' << std::dec << number << ' ';
+  std::ifstream locks("/proc/locks");
+  for (std::string line; std::getline(locks, line);)
+    if (line.find("-> FLOCK") != std::string::npos && line.find(file.str()) != std::string::npos) return true;
+  return !locks.is_open();
+}
 
 }  // namespace
 
@@ -53,48 +71,69 @@ bool OpenFolders::is_locked(std::optional<ino_t> number) {
   });
 }
 
+// The blocker stays, so a call that is still on its way to the kernel's queue waits for the next tick.
+void OpenFolders::tick() {
+  const base::MutexLock guard(mutex_);
+  for (auto& [number, folder] : folders_) {
+    if (locks_at_open_ || !folder.is_locked || base::now() < folder.asked_at + kCallMax) continue;
+    if (may_have_waiter(mounts_.files_device(), number)) {
+      lock(folder);
+    } else {
+      end_wait(folder);
+      if (block(folder)) folder.node->locks().release(folder.holder);
+    }
+  }
+}
+
 int OpenFolders::lock(Folder& folder) {
-  if (folder.node->locks().take_over_flock(folder.holder) == 0) {
-    folder.waiter.reset();
-  } else if (!folder.is_locked) {
+  const int error = folder.node->locks().take_over_flock(folder.holder);
+  if (error == 0) {
+    end_wait(folder);
+    unblock(folder);
+  } else if (folder.waiter == nullptr) {
     if (!block(folder)) {
-      base::tell_once("hiqlite: " + folder.node->path() +
-                      ": the launcher cannot lock that folder for the program, so a flock fails; " + kTraceAdvice);
+      if (error == EAGAIN)
+        base::tell_once("hiqlite: " + folder.node->path() +
+                        ": the launcher cannot lock that folder for the program, so a flock fails; " + kTraceAdvice);
       return ENOLCK;
     }
     folder.ends_wait = false;
     folder.waiter = base::ThreadLane::start("hql-flock");
     folder.waiter->post([this, &folder] {
       const Requester launcher{.is_interrupted = [&folder] { return folder.ends_wait.load(); }};
-      while (folder.node->locks().flock(launcher, folder.holder, LOCK_EX) != 0 && !folder.ends_wait)
-        vfs::pause_for(kDescriptorLook);
-      unblock(folder);
+      for (; !folder.ends_wait; vfs::pause_for(kDescriptorLook))
+        if (folder.node->locks().flock(launcher, folder.holder, LOCK_EX) == 0) return unblock(folder);
     });
   }
   folder.is_locked = true;
+  folder.asked_at = base::now();
   return 0;
 }
 
-// It fails if the program has a shared lock.
+// It fails if the program has a lock.
 bool OpenFolders::block(Folder& folder) {
+  if (folder.blocker.get() >= 0) return true;
   const std::string path = folder.node->path();
-  bool is_blocked = false;
   mounts_.run([&] {
     Descriptor file(::open(path.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    is_blocked =
-        mounts_.number_at(path_of(file)) == folder.node->number() && ::flock(file.get(), LOCK_EX | LOCK_NB) == 0;
-    if (is_blocked) folder.blocker = std::move(file);
+    if (mounts_.number_at(path_of(file)) == folder.node->number() && ::flock(file.get(), LOCK_EX | LOCK_NB) == 0)
+      folder.blocker = std::move(file);
   });
-  return is_blocked;
+  return folder.blocker.get() >= 0;
 }
 
 void OpenFolders::unblock(Folder& folder) {
-  mounts_.run([&folder] { const Descriptor closed = std::move(folder.blocker); });
+  if (folder.blocker.get() >= 0) mounts_.run([&folder] { const Descriptor closed = std::move(folder.blocker); });
+}
+
+void OpenFolders::end_wait(Folder& folder) {
+  folder.ends_wait = true;
+  folder.waiter.reset();
 }
 
 void OpenFolders::release(Folder& folder) {
-  folder.ends_wait = true;
-  folder.waiter.reset();
+  end_wait(folder);
+  unblock(folder);
   folder.node->locks().release(folder.holder);
   folder.is_locked = false;
 }

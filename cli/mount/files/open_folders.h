@@ -31,21 +31,25 @@ class OpenFolders {
   void unlock(ino_t number);
   // No number: whether any folder is.
   bool is_locked(std::optional<ino_t> number);
+  // Ends the locks on disk that the program neither has nor waits for.
+  void tick();
 
  private:
   struct Folder {
     std::shared_ptr<PlainNode> node;
     int opens = 0;
     Handle holder;           // of the lock on disk
-    bool is_locked = false;  // or it waits for that lock
+    bool is_locked = false;  // it has that lock, or a blocker
+    base::Micros asked_at = 0;
     std::atomic<bool> ends_wait = false;
     std::unique_ptr<base::ThreadLane> waiter;
-    Descriptor blocker;  // has the kernel's own lock during the wait. Of MountNamespace::run()
+    Descriptor blocker;  // has the kernel's own lock. Of MountNamespace::run()
   };
 
   int lock(Folder& folder) REQUIRES(mutex_);
   bool block(Folder& folder);
   void unblock(Folder& folder);
+  static void end_wait(Folder& folder);
   void release(Folder& folder) REQUIRES(mutex_);
 
   MountNamespace& mounts_;

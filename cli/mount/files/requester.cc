@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "base/log.h"
 #include "cli/process_ids.h"
 
 namespace cli::mount {
@@ -158,6 +159,14 @@ bool is_in_stat(pid_t thread) {
   };
   return call.number < 0 || (call.number == SYS_newfstatat && follows_links(3)) ||
          (call.number == SYS_statx && follows_links(2));
+}
+
+int explained(int error) {
+  if (error == EMFILE)
+    base::tell_once(
+        "hiqlite: the mount has no file descriptor left, so a call of the program fails; raise the launcher's hard "
+        "limit, as with `ulimit -Hn` or LimitNOFILE=");
+  return error;
 }
 
 // Root without CAP_SYS_PTRACE, as in a container, may inspect a thread only as its user.

@@ -45,6 +45,8 @@ bool is_in_stat(pid_t thread);
 // By which this thread can name the file of one of its descriptors.
 inline std::string path_of(int fd) { return "/proc/thread-self/fd/" + std::to_string(fd); }
 inline std::string path_of(const Descriptor& file) { return path_of(file.get()); }
+// Returns `error`. EMFILE of this process is not that of the program, so it needs a message.
+int explained(int error);
 // `name`: in the thread's folder of /proc. EACCES: the thread may not be inspected.
 Descriptor open_in_proc(pid_t thread, const std::string& name, int flags);
 

@@ -92,10 +92,16 @@ def kills_leave_no_mount(workspace):
         for victim in "launcher", "hql-mount", "python3":
             program = start_python(machine)
             assert ask(program, "db = connect(); db.execute('BEGIN'); db.execute('INSERT INTO t VALUES (0)')") == "ok"
+            assert ask(program, "from subprocess import *; "
+                                "holder = Popen(['flock', '-F', 'app.db', 'sh', '-c', 'echo && exec sleep 999'], stdout=PIPE)") == "ok"
+            assert ask(program, "holder.stdout.readline() and None") == "ok"
             processes = {"launcher": program.pid} | {name: descendant(program.pid, name) for name in ("hql-mount", "python3")}
+            processes["holder of a lock"] = int(ask(program, "holder.pid"))
+            machine.write("log", "")
             assert "fuse.hiqlite" in read_proc(f"/proc/{processes['python3']}/mounts") and workspace.path not in read_proc("/proc/self/mounts")
             os.kill(processes[victim], signal.SIGKILL)
             wait_until(lambda pids=processes: not any(map(is_running, pids.values())), f"all to end with {victim}")
+            assert ("which serves the mount, has died by signal 9" in machine.log()) == (victim == "hql-mount")
             assert machine.is_placeholder() and machine.sql("INSERT INTO t VALUES (1); SELECT min(x) FROM t") == ["1"]
 
 

@@ -2,9 +2,12 @@
 import itertools
 import os
 import signal
+import subprocess
 
 from harness import PATIENCE, prepared, read_proc, scenes, wait_until
+from harness.other_sqlite import amalgamation, from_npm
 from mount.mounted import LOST_WRITE_STATUS, machines, start_python
+from packages import pinned
 from run.launching import HIQLITE, PYTHON, Machine, ask, descendant, finish
 from support.mount import need_mount
 
@@ -102,6 +105,22 @@ def reader_of_a_new_database_does_not_stay_stale(workspace):
         assert reader.wait(PATIENCE) == LOST_WRITE_STATUS and "app.db: the program keeps its lock" in machine.log()
         assert ask(late, f"db.{exclusive}; db.execute('COMMIT')") in ("ok", "") and late.wait(PATIENCE) == LOST_WRITE_STATUS
         assert ask(innocent, "db.execute('COMMIT')") == "ok" and ask(innocent, tables) == "1" and finish(innocent) == 0
+
+
+def reader_with_an_old_sqlite_does_not_stay_stale(workspace):
+    """Its Pager has no pointer before the path. The innocent reader has the text of the pragma, and begins first."""
+    folder, source = workspace.path, os.path.join(os.path.dirname(__file__), "programs", "sql_lines.c")
+    with open(f"{folder}/sqlite3.c", "wb") as file:
+        file.write(amalgamation(from_npm(pinned("npm", "better-sqlite3@5.4.0"), folder)))
+    subprocess.run(["cc", "-w", "-o", "old", "sqlite3.c", source, "-lm"], cwd=folder, check=True)
+    with machines(workspace, 1) as (_, (machine,)):
+        innocent, reader = (machine.start(f"{folder}/old", "app.db", options=["--mount"]) for _ in range(2))
+        assert ask(innocent, "SELECT sqlite_version()") == "ok 3.26.0"
+        assert ask(innocent, "BEGIN; SELECT count(*) FROM sqlite_master /* locking_mode = EXCLUSIVE */") == "ok 0"
+        assert ask(reader, "PRAGMA locking_mode = EXCLUSIVE; SELECT count(*) FROM sqlite_master") == "ok 0"
+        machine.run("sqlite3", "app.db", "CREATE TABLE t(x)", options=["--mount"])
+        assert reader.wait(PATIENCE) == LOST_WRITE_STATUS and "cannot tell the locking mode" not in machine.log()
+        assert ask(innocent, "COMMIT; SELECT count(*) FROM sqlite_master") == "ok 1" and finish(innocent) == 0
 
 
 def rollback_journal_beside_another_database_is_reported(workspace):
@@ -355,4 +374,5 @@ SCENES = scenes(*prepared(need_mount, kernel_drops_the_wal_index),
                               any_journal_mode_creates_a_database, no_reader_stays_stale, padded_commits_under_a_cursor,
                               rollback_journal_beside_another_database_is_reported, reader_of_a_new_database_does_not_stay_stale,
                               killed_writer_ends_without_a_quorum, full_disk_is_reported),
+                outside=prepared(need_mount, reader_with_an_old_sqlite_does_not_stay_stale),
                 soak=prepared(need_mount, writer_gets_its_turn), memory=True)

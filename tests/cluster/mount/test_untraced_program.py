@@ -62,13 +62,23 @@ def lock_on_a_folder_has_one_holder(workspace):
             assert ask(program, again) == "ok" and finish(program) == 0, system
 
 
-def only_open_file_unlocks_a_folder(workspace):
+def lock_ends_although_the_folder_stays_open(workspace):
+    """With one open file it ends at once. The innocent folder keeps its lock, and has had as many looks."""
     with image(workspace) as machine:
         program = start(machine, *SYSTEMS["no descriptors"])
         assert ask(program, "fd = os.open('data', os.O_RDONLY); flock(fd, LOCK_EX)") == "ok" and not is_free(machine, "data")
         assert ask(program, "flock(fd, LOCK_UN)") == "ok" and is_free(machine, "data")
         assert ask(program, "flock(fd, LOCK_SH); other = os.open('data', os.O_RDONLY); flock(other, LOCK_SH); flock(fd, LOCK_UN)") == "ok"
-        assert not is_free(machine, "data") and finish(program) == 0
+        assert ask(program, "os.mkdir('data/sub'); flock(os.open('data/sub', os.O_RDONLY), LOCK_SH)") == "ok" and not is_free(machine, "data")
+        assert ask(program, "flock(other, LOCK_UN)") == "ok"
+        wait_until(lambda: is_free(machine, "data"), "the end of the lock")
+        outside = os.open(machine.path("data"), os.O_RDONLY)
+        fcntl.flock(outside, fcntl.LOCK_EX)
+        assert ask(program, "flock(fd, LOCK_EX | LOCK_NB)") == BUSY
+        os.close(outside)
+        wait_until(lambda: is_free(machine, "data"), "the end of the lock for a call that has failed")
+        assert not is_free(machine, "data/sub")
+        assert ask(program, "flock(fd, LOCK_EX | LOCK_NB)") == "ok" and not is_free(machine, "data") and finish(program) == 0
         check = *forbidding("pidfd_getfd", "kill"), "bin/hiqlite", "run", "--check", *MOUNT, "--db", "data/*.db", "--"
         assert WARNING in machine.call(*check, "flock", "data", "sqlite3", "data/a.db", "VACUUM", code=1).stderr
 
@@ -101,6 +111,16 @@ def launchers_take_turns(workspace):
         assert [finish(program) for program in reversed(programs)] == [0] * 4
 
 
+def lack_of_descriptors_is_named(workspace):
+    with image(workspace) as machine:
+        for system, (prefix, first) in SYSTEMS.items():
+            machine.write("log", "")
+            program = start(machine, ("prlimit", "--nofile=200", *prefix), first)
+            assert ask(program, f"[os.mkdir(name := f'data/{system}{{at}}') or os.open(name, 0) for at in range(150)]") in (
+                "Too many open files", "No locks available")
+            assert "raise the launcher's hard limit" in machine.log() and "CAP_SYS_PTRACE" not in machine.log() and finish(program) == 0
+
+
 def reader_in_an_unknown_mode_does_not_stay_stale(workspace):
     """Both keep a lock on the empty file."""
     tables = "one(db, 'SELECT count(*) FROM sqlite_master')"
@@ -114,6 +134,7 @@ def reader_in_an_unknown_mode_does_not_stay_stale(workspace):
         assert ask(spared, "db.execute('COMMIT')") == "ok" and ask(spared, tables) == "1" and finish(spared) == 0
 
 
-LOCKS = prepared(need_mount, lock_on_a_folder_has_one_holder, process_hides_while_it_has_a_lock, launchers_take_turns)
-SCENES = scenes(slow=LOCKS + prepared(need_mount, only_open_file_unlocks_a_folder, reader_in_an_unknown_mode_does_not_stay_stale),
+LOCKS = prepared(need_mount, lock_on_a_folder_has_one_holder, process_hides_while_it_has_a_lock, launchers_take_turns,
+                 lock_ends_although_the_folder_stays_open)
+SCENES = scenes(slow=LOCKS + prepared(need_mount, lack_of_descriptors_is_named, reader_in_an_unknown_mode_does_not_stay_stale),
                 memory=True, threads=LOCKS)
