@@ -79,6 +79,10 @@ def lock_ends_although_the_folder_stays_open(workspace):
         wait_until(lambda: is_free(machine, "data"), "the end of the lock for a call that has failed")
         assert not is_free(machine, "data/sub")
         assert ask(program, "flock(fd, LOCK_EX | LOCK_NB)") == "ok" and not is_free(machine, "data") and finish(program) == 0
+
+
+def check_names_a_lock_on_a_folder(workspace):
+    with image(workspace) as machine:
         check = *forbidding("pidfd_getfd", "kill"), "bin/hiqlite", "run", "--check", *MOUNT, "--db", "data/*.db", "--"
         assert WARNING in machine.call(*check, "flock", "data", "sqlite3", "data/a.db", "VACUUM", code=1).stderr
 
@@ -136,5 +140,6 @@ def reader_in_an_unknown_mode_does_not_stay_stale(workspace):
 
 LOCKS = prepared(need_mount, lock_on_a_folder_has_one_holder, process_hides_while_it_has_a_lock, launchers_take_turns,
                  lock_ends_although_the_folder_stays_open)
-SCENES = scenes(slow=LOCKS + prepared(need_mount, lack_of_descriptors_is_named, reader_in_an_unknown_mode_does_not_stay_stale),
+SCENES = scenes(slow=LOCKS + prepared(need_mount, check_names_a_lock_on_a_folder, lack_of_descriptors_is_named,
+                                      reader_in_an_unknown_mode_does_not_stay_stale),
                 memory=True, threads=LOCKS)
