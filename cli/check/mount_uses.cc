@@ -379,8 +379,7 @@ std::string MountUses::objection_to_folder(const std::string& folder) const {
       !(mount::CallFilter::is_possible() && mount::CallFilter::can_copy_descriptors()))
     return "locks the folder " + *locked +
            ", which would be locked for other processes beyond what it asks for; to avoid that, the launcher needs "
-           "Linux "
-           "5.14, and the system calls seccomp and pidfd_getfd";
+           "Linux 5.14, and the system calls seccomp and pidfd_getfd";
   return skips_folder_ ? kSkips : "";
 }
 

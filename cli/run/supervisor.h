@@ -53,9 +53,9 @@ class Supervisor {
   void clear_marks() { marks_.clear(); }
   // Waits until a process may run under the lock, or it is lost. Says `waiting` if that takes long.
   void await_lock(const ClusterLock& lock, const std::string& waiting);
+  enum class Process : std::uint8_t { kAny, kMount };
   // Runs a process to its end. Nothing: the launcher must end, or the process was stopped because `lock` was not confirmed.
   // With a lock no descendant is left. `user`: as for start_child().
-  enum class Process : std::uint8_t { kAny, kMount };
   std::optional<Ending> run(const std::vector<std::string>& words, const std::vector<std::string>& environment,
                             const ClusterLock* lock, std::optional<base::FileOwner> user = std::nullopt,
                             Process process = Process::kAny);

@@ -227,9 +227,8 @@ void DatabaseHandle::judge_empty_read() {
   judged_at_ = now;
   if (!is_exclusive)
     file_->database.tell(
-        "the launcher cannot tell the locking mode of a long read; create the database first, or give --lost-write "
-        "error");
-  if (is_exclusive.value_or(file_->all.settings.lost_write != "error"))
+        "the launcher cannot tell the locking mode of a long read; --lost-write strict ends such a reader");
+  if (is_exclusive.value_or(file_->all.settings.lost_write == "strict"))
     file_->all.on_trouble(Trouble::kKeptLock, file_->database, process);
 }
 

@@ -125,11 +125,11 @@ def lack_of_descriptors_is_named(workspace):
             assert "raise the launcher's hard limit" in machine.log() and "CAP_SYS_PTRACE" not in machine.log() and finish(program) == 0
 
 
-def reader_in_an_unknown_mode_does_not_stay_stale(workspace):
-    """Both keep a lock on the empty file."""
+def option_ends_a_reader_in_an_unknown_mode(workspace):
+    """Both keep a lock on the empty file. Without the option, the innocent reader goes on."""
     tables = "one(db, 'SELECT count(*) FROM sqlite_master')"
     with image(workspace) as machine:
-        spared, reader = (start(machine, NO_TRACING, HIDE, *options, db="app.db") for options in (["--lost-write", "error"], []))
+        spared, reader = (start(machine, NO_TRACING, HIDE, *options, db="app.db") for options in ([], ["--lost-write", "strict"]))
         for program, first in (spared, "BEGIN"), (reader, "PRAGMA locking_mode = EXCLUSIVE"):
             assert ask(program, f"db = connect(); db.executescript('{first}')") == "ok" and ask(program, tables) == "0"
         assert ask(spared, "os.system('sqlite3 app.db \"CREATE TABLE t(x)\"')") == "0"
@@ -141,5 +141,5 @@ def reader_in_an_unknown_mode_does_not_stay_stale(workspace):
 LOCKS = prepared(need_mount, lock_on_a_folder_has_one_holder, process_hides_while_it_has_a_lock, launchers_take_turns,
                  lock_ends_although_the_folder_stays_open)
 SCENES = scenes(slow=LOCKS + prepared(need_mount, check_names_a_lock_on_a_folder, lack_of_descriptors_is_named,
-                                      reader_in_an_unknown_mode_does_not_stay_stale),
+                                      option_ends_a_reader_in_an_unknown_mode),
                 memory=True, threads=LOCKS)
