@@ -18,8 +18,8 @@ namespace cli::mount {
 namespace {
 
 constexpr base::Micros kDescriptorLook = 10 * base::kMillisecond;
-constexpr base::Micros kCallMax =
-    200 * base::kMillisecond;  // from the Interceptor's answer until the kernel has run the call
+// From the Interceptor's answer until the kernel has run the call.
+constexpr base::Micros kCallMax = 200 * base::kMillisecond;
 
 // For the kernel's own lock. True also if that is not known.
 bool may_have_waiter(dev_t device, ino_t number) {
