@@ -163,7 +163,7 @@ def threads_share_the_lock_of_an_open_file(workspace):
             fcntl.flock(outside, fcntl.LOCK_EX)
             assert ask(program, f"fd = os.open('{name}', os.O_RDONLY); both = [threading.Thread(target=flock, args=(fd, LOCK_EX)) for _ in '12']; "
                                 "[each.start() for each in both]") == "ok"
-            wait_until(lambda path=machine.path(name): waiters_at(path) == 2, "both threads in the queue")
+            wait_until(lambda name=name: waiters_at(machine.path(name)) == 2, "both threads in the queue")
             os.close(outside)
             assert ask(program, f"[each.join({PATIENCE}) or each.is_alive() for each in both]") == "[False, False]"
         assert finish(program) == 0

@@ -7,9 +7,10 @@ import subprocess
 from harness import PATIENCE, prepared, read_proc, scenes, wait_until
 from harness.other_sqlite import amalgamation, from_npm
 from mount.mounted import LOST_WRITE_STATUS, machines, start_python
-from packages import pinned
 from run.launching import HIQLITE, PYTHON, Machine, ask, descendant, finish
 from support.mount import need_mount
+
+from packages import pinned
 
 REPORTS = ("--lost-write", "error")
 INSERT = "db.execute('INSERT INTO t VALUES (0)')"
