@@ -23,6 +23,8 @@ constexpr std::size_t kOverlap = 2 * kPage;
 constexpr std::size_t kPagerMax = 320;  // bytes up to its pointer to the path
 constexpr std::string_view kBeforePath{"\0\0\0\0", 4};
 constexpr unsigned char kLastJournalMode = 5;
+// Behind the Pager's first pointer. By the version it is eState or eLock, which are both 0 without a lock.
+constexpr std::size_t kStateAt = 13;
 
 std::string read_at(const Descriptor& memory, std::uint64_t address, std::size_t length) {
   std::string bytes(length, '\0');
@@ -77,11 +79,11 @@ std::string pointer_to(std::uint64_t address, std::size_t width) {
 
 // A Pager begins with a pointer to its VFS, and the bytes exclusiveMode, journalMode and useJournal. It has a pointer to its path.
 std::optional<bool> is_exclusive_pager(std::string_view pager, std::size_t width, std::uint64_t to_path) {
-  if (pager.size() < 2 * width) return std::nullopt;
+  if (pager.size() <= width + kStateAt) return std::nullopt;
   const auto byte = [&](std::size_t at) { return static_cast<unsigned char>(pager[width + at]); };
   const bool is_pager = byte(0) <= 1 && byte(1) <= kLastJournalMode && byte(2) == 1 &&
                         pager.substr(0, kPagerMax).find(pointer_to(to_path, width)) != std::string_view::npos;
-  return is_pager ? std::optional(byte(0) == 1) : std::nullopt;
+  return is_pager ? std::optional(byte(0) == 1 && byte(kStateAt) != 0) : std::nullopt;
 }
 
 // sqlite3PagerOpen() makes one block of less than a page: the Pager, its files, and the path. `block`: the bytes before that path.

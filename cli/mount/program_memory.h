@@ -18,7 +18,7 @@ std::optional<std::string> path_at(pid_t thread, std::uint64_t address);
 // A reader with locking_mode=EXCLUSIVE and no WAL makes the calls of one long transaction. So only the memory tells them apart.
 // It has the text of that pragma, which may be meant for another database.
 bool asks_for_exclusive_mode(pid_t thread);
-// Of the open connections to `path`. Nothing: the process may not be inspected, or only that text was found.
+// Of the connections that have a lock on `path`. Nothing: the process may not be inspected, or only that text was found.
 std::optional<bool> has_exclusive_connection(pid_t process, const std::string& path);
 
 }  // namespace cli::mount

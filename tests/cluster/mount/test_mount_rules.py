@@ -94,11 +94,11 @@ def no_reader_stays_stale(workspace):
 
 
 def reader_of_a_new_database_does_not_stay_stale(workspace):
-    """All have locked the empty file. The innocent reader is in a long transaction, and has that mode on other connections."""
+    """All have locked the empty file. The innocent reader is in a long transaction, and has that mode on other files, and on unused connections."""
     tables, exclusive = "one(db, 'SELECT count(*) FROM sqlite_master')", "execute('PRAGMA locking_mode = EXCLUSIVE')"
     with machines(workspace, 1) as (_, (machine,)):
         innocent, late, reader = (start_python(machine) for _ in range(3))
-        assert ask(innocent, f"os.mkdir('cache'); others = [connect(name).{exclusive} for name in (':memory:', 'cache/app.db', 'app.db')]; "
+        assert ask(innocent, f"os.mkdir('cache'); others = [connect(name).{exclusive} for name in (':memory:', 'cache/app.db', 'app.db', 'app.db')]; "
                              "others[-1].fetchall(); others[-1].connection.close()") == "ok"
         for program, first in (innocent, "execute('BEGIN')"), (late, "execute('BEGIN')"), (reader, exclusive):
             assert ask(program, f"db = connect(); db.{first}") == "ok" and ask(program, tables) == "0"
