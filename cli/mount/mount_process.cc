@@ -135,9 +135,8 @@ class MountProcess {
     if (has_folder && !interceptor_.is_installed()) {
       open_folders_.lock_at_each_open();
       say("the launcher cannot see a flock on a folder of the mount. So such a folder is locked for other processes "
-          "while the program has it open. To avoid that, the "
-          "launcher needs Linux 5.14, the system call seccomp, and no outer seccomp listener, such as another "
-          "launcher");
+          "while the program has it open. To avoid that, the launcher needs Linux 5.14, the system call seccomp, and "
+          "no outer seccomp listener, such as another launcher");
     }
     interceptor_.start();
     return {};
@@ -226,8 +225,7 @@ class MountProcess {
     if (trouble == Trouble::kKeptLock) {
       say(given +
           ": the program keeps its lock after the creation of the database, and would see no later commit, so its "
-          "process is killed; use "
-          "locking_mode=NORMAL");
+          "process is killed; use locking_mode=NORMAL");
     } else if (trouble == Trouble::kFullDisk) {
       const bool goes_on = settings_.lost_write != "strict";
       say(given +

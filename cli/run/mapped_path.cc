@@ -92,9 +92,9 @@ base::Result<MappedPath> parse_db(const std::string& value) {
 
 }  // namespace
 
-// As SQLite, it also follows a link to a file that does not exist yet.
 bool MappedPath::has_placeholder() const { return vfs::look_at(place()) == vfs::AtPath::kPlaceholder; }
 
+// As SQLite, it also follows a link to a file that does not exist yet.
 std::string MappedPath::place() const {
   std::error_code error;
   const fs::path place = fs::weakly_canonical(base::follow_links(path), error);

@@ -218,12 +218,11 @@ void DatabaseHandle::tick() {
 void DatabaseHandle::judge_empty_read() {
   const base::Micros since = connection_.reads_empty_since();
   const base::Micros now = base::now();
-  if (since == 0 || (judged_read_ == since && now < judged_at_ + std::min(judged_at_ - since, kJudgeEveryMax))) return;
+  if (since == 0 || now < judged_at_ + std::min(judged_at_ - since, kJudgeEveryMax)) return;
   if (const auto exists = file_->database.exists(now); !exists || !*exists) return;
   const pid_t process = locker_;
   const std::optional<bool> is_exclusive = has_exclusive_connection(process, place_->path());
   if (connection_.reads_empty_since() != since || (!is_exclusive && now < since + kEmptyReadMax)) return;
-  judged_read_ = since;
   judged_at_ = now;
   if (!is_exclusive)
     file_->database.tell(

@@ -60,8 +60,7 @@ class DatabaseHandle final : public Handle, public std::enable_shared_from_this<
   std::atomic<pid_t> locking_thread_ = 0;
   std::atomic<pid_t> writer_ = 0;  // for FileLocks; 0: none
   std::atomic<bool> has_claim_ = false;
-  base::Micros judged_read_ = 0;  // its start. These two are used by tick()
-  base::Micros judged_at_ = 0;
+  base::Micros judged_at_ = 0;  // used by tick()
   // These are used under the mutex of the connection.
   NodesOfFiles nodes_;
   std::unique_ptr<Place::Claim> claim_;

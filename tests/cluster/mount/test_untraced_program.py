@@ -3,7 +3,7 @@ import fcntl
 import os
 import subprocess
 
-from harness import PATIENCE, host_environment, prepared, scenes, wait_until
+from harness import PATIENCE, prepared, scenes, wait_until
 from mount.mounted import LOST_WRITE_STATUS, MOUNT, PYTHON_LOOP, forbidding, waiters_at
 from run.launching import PYTHON, ask, finish, image
 from support.mount import need_mount
@@ -20,11 +20,7 @@ SYSTEMS = {"no descriptors": (forbidding("pidfd_getfd", "kill"), "None"),
 
 
 def start(machine, prefix, first, *options, db="data/*.db"):
-    words = *prefix, "bin/hiqlite", "run", "-c", "{}", *MOUNT, "--db", db, *options, "--", PYTHON, "-c", PYTHON_LOOP
-    with open(machine.path("log"), "ab") as log:
-        program = subprocess.Popen(words, cwd=machine.folder, text=True, env=host_environment(), stdin=subprocess.PIPE,
-                                   stdout=subprocess.PIPE, stderr=log)
-    machine.launchers.append(program)
+    program = machine.spawn(*prefix, "bin/hiqlite", "run", "-c", "{}", *MOUNT, "--db", db, *options, "--", PYTHON, "-c", PYTHON_LOOP)
     assert ask(program, f"from fcntl import *; import threading; {first}") == "ok"
     return program
 
@@ -65,7 +61,7 @@ def lock_on_a_folder_has_one_holder(workspace):
 def lock_ends_although_the_folder_stays_open(workspace):
     """With one open file it ends at once. The innocent folder keeps its lock, and has had as many looks."""
     with image(workspace) as machine:
-        program = start(machine, *SYSTEMS["no descriptors"])
+        program = start(machine, forbidding("pidfd_getfd", "error"), "None")
         assert ask(program, "fd = os.open('data', os.O_RDONLY); flock(fd, LOCK_EX)") == "ok" and not is_free(machine, "data")
         assert ask(program, "flock(fd, LOCK_UN)") == "ok" and is_free(machine, "data")
         assert ask(program, "flock(fd, LOCK_SH); other = os.open('data', os.O_RDONLY); flock(other, LOCK_SH); flock(fd, LOCK_UN)") == "ok"

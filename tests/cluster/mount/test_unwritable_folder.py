@@ -5,9 +5,8 @@ import mmap
 import os
 import shlex
 import socket
-import subprocess
 
-from harness import host_environment, prepared, scenes
+from harness import prepared, scenes
 from mount.mounted import PYTHON_LOOP, forbidding, with_own_device
 from run.launching import AS_NOBODY, NOBODY, PYTHON, ask, finish, image
 from support.mount import need_mount
@@ -27,11 +26,7 @@ def with_folder(workspace):
 
 
 def start(machine, prefix, options=""):
-    words = "unshare", "-m", "sh", "-ec", f'{prefix} {LAUNCHER} {options} -- "$@"', "sh", PYTHON, "-c", PYTHON_LOOP
-    with open(machine.path("log"), "ab") as log:
-        machine.launchers.append(subprocess.Popen(words, cwd=machine.folder, text=True, env=host_environment(), stdin=subprocess.PIPE,
-                                                  stdout=subprocess.PIPE, stderr=log))
-    return machine.launchers[-1]
+    return machine.spawn("unshare", "-m", "sh", "-ec", f'{prefix} {LAUNCHER} {options} -- "$@"', "sh", PYTHON, "-c", PYTHON_LOOP)
 
 
 def write_shared(machine, name, text):

@@ -103,10 +103,13 @@ class Machine:
         return done.stdout.splitlines()
 
     def start(self, *words, db="app.db", options=()):
+        return self.spawn(self.command, "run", *self.options, "--db", db, *options, "--", *words)
+
+    def spawn(self, *command):
         """A launcher with pipes to its program. Standard error goes to log()."""
         with open(self.path("log"), "ab") as log:
-            self.launchers.append(subprocess.Popen([self.command, "run", *self.options, "--db", db, *options, "--", *words], cwd=self.folder,
-                                                   text=True, env=host_environment(), stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log))
+            self.launchers.append(subprocess.Popen(command, cwd=self.folder, text=True, env=host_environment(), stdin=subprocess.PIPE,
+                                                   stdout=subprocess.PIPE, stderr=log))
         return self.launchers[-1]
 
     def start_sql(self, db="app.db", options=()):
